@@ -35,7 +35,8 @@ internal sealed class Writers : IAsyncDisposable
         }
     }
 
-    /// <summary>Stops writing, scans the store, and counts the acknowledged writes that are missing or differ.</summary>
+    /// <summary>Stops writing, scans the store, and counts the acknowledged writes that are missing or
+    /// differ.</summary>
     public async Task<int> CountLostAsync(CancellationToken token)
     {
         await DisposeAsync();

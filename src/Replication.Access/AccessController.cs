@@ -7,8 +7,7 @@ using Replication.Kv;
 namespace Replication.Access;
 
 /// <summary>Enforces the current policy and audits its decisions. Thread-safe.</summary>
-/// <remarks>The Demand methods record a denial and throw <see cref="AccessDeniedException"/>. Their <c>operation</c>
-/// names the request in messages and audit events.</remarks>
+/// <remarks>Pass it to an <see cref="AuthorizedStore"/> or to a federated reader.</remarks>
 public sealed class AccessController : IAsyncDisposable
 {
     private readonly bool _ownsAudit;

@@ -2,7 +2,7 @@ using Replication.Patterns.Collections;
 
 namespace Replication;
 
-/// <summary>The limits of a <see cref="KeyValueCache"/>. Give all instances of a service the same.</summary>
+/// <summary>The limits of the distributed cache. Use the same values in all instances of a service.</summary>
 public sealed class KeyValueCacheOptions
 {
     /// <summary>Gets or sets the most bytes of keys and values that all instances store together. The default is

@@ -5,19 +5,19 @@ using Replication.Raft.Primitives;
 
 namespace Replication;
 
-/// <summary>Who belongs to a group, as its leader says, or another node if none is known.</summary>
+/// <summary>The members of a group, as its leader reports them, or another node if no leader is known.</summary>
 public sealed record GroupMembership
 {
     /// <summary>Gets the group's name.</summary>
     public required string Group { get; init; }
 
-    /// <summary>Gets the members; those before the change as well while one is under way.</summary>
+    /// <summary>Gets the members. During a change, it has both the old and the new ones.</summary>
     public required Membership Members { get; init; }
 
     /// <summary>Gets whether a change is not committed yet.</summary>
     public required bool IsChanging { get; init; }
 
-    /// <summary>Gets the leader; none if the node that answered knows none.</summary>
+    /// <summary>Gets the leader that the responding node knows; <c>NodeId.None</c> if it knows none.</summary>
     public required NodeId Leader { get; init; }
 
     /// <summary>Gets whether the cluster chooses the members; see <see cref="ReplicationClient.Cluster"/>.</summary>

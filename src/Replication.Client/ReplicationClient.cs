@@ -16,10 +16,10 @@ using Replication.Raft.Primitives;
 
 namespace Replication.Grpc;
 
-/// <summary>Reaches the stores of a cluster from a program that hosts no replica. Callable from any thread.</summary>
-/// <remarks>From its first call until it is disposed, a client checks the nodes that it uses once a second.
-/// Any call that an access policy denies throws <see cref="AccessDeniedException"/> and was not executed. A
-/// policy's admin right replaces the operator's certificate.</remarks>
+/// <summary>A client for a cluster, in a program that hosts no node. Thread-safe, so share one instance.</summary>
+/// <remarks>From its first call until it is disposed, it checks the nodes that it uses once a second. A call that an
+/// access policy denies throws <see cref="AccessDeniedException"/>, and was not executed. Under a policy, the admin
+/// right replaces an operator's certificate.</remarks>
 public sealed class ReplicationClient : IDisposable
 {
     private readonly HandleCache<RemoteKeyValueStore> _stores;
@@ -32,11 +32,11 @@ public sealed class ReplicationClient : IDisposable
     private readonly TimeSpan _callTimeout;
     private readonly TimeProvider _time;
 
-    /// <summary>Creates a client. Nothing is dialled before the first call.</summary>
-    /// <param name="options">The settings; checked and copied here.</param>
-    /// <param name="loggers">Where log lines go; nowhere by default.</param>
+    /// <summary>Creates a client. It connects at the first call.</summary>
+    /// <param name="options">The settings, which are validated and copied.</param>
+    /// <param name="loggers">Receives the logs; null for none.</param>
     /// <param name="time">The clock; the system's by default.</param>
-    /// <exception cref="ArgumentException">A setting is out of its bounds.</exception>
+    /// <exception cref="ArgumentException">A setting is out of range.</exception>
     public ReplicationClient(ReplicationClientOptions options, ILoggerFactory? loggers = null,
         TimeProvider? time = null)
         : this(options, loggers, time, HostResolver.Default)
@@ -73,9 +73,7 @@ public sealed class ReplicationClient : IDisposable
         _logs = new(group => new(group, _caller, Producers));
     }
 
-    /// <summary>Gets a key-value store of the cluster. Nothing is asked of the cluster.</summary>
-    /// <param name="group">The name it was defined with.</param>
-    /// <returns>The store.</returns>
+    /// <summary>Gets a key-value store by name, without contacting the cluster.</summary>
     public RemoteKeyValueStore KeyValueStore(string group) => _stores[group];
 
     /// <summary>Gets the store of a gateway, for reads with coverage. <see cref="KeyValueStore"/> works too.</summary>
@@ -192,7 +190,7 @@ public sealed class ReplicationClient : IDisposable
         string name, GroupId id = default, CancellationToken cancellationToken = default) =>
         _catalog.DeleteAsync(name, id, cancellationToken);
 
-    /// <summary>Asks the leader of a group, or another node if none is known, who belongs to it.</summary>
+    /// <summary>Gets the members of a group from its leader, or from another node if no leader is known.</summary>
     /// <param name="group">Its name.</param>
     /// <param name="cancellationToken">Ends the call.</param>
     /// <returns>The members.</returns>
@@ -204,17 +202,16 @@ public sealed class ReplicationClient : IDisposable
         return _membership.GetMembersAsync(group, cancellationToken);
     }
 
-    /// <summary>Changes which nodes belong to a group, as <see cref="ReplicaHost.ChangeMembershipAsync"/>
-    /// does.</summary>
+    /// <summary>Changes the members of one group.</summary>
     /// <param name="group">Its name.</param>
-    /// <param name="change">Who comes and who goes, all at once.</param>
-    /// <param name="cancellationToken">Ends the wait; what was begun may still happen.</param>
-    /// <returns>The members after it, committed.</returns>
+    /// <param name="change">The nodes to add and remove.</param>
+    /// <param name="cancellationToken">Ends the wait; the change may still complete.</param>
+    /// <returns>The committed members.</returns>
     /// <exception cref="GroupNotFoundException">There is no such group.</exception>
-    /// <exception cref="ArgumentException">A node or its address can't be, or nobody would be left to vote.</exception>
-    /// <exception cref="QuorumUnavailableException">It was not done within
-    /// <see cref="ReplicationClientOptions.CallTimeout"/>, which a new voter that receives much data needs to be long:
-    /// make the same call again.</exception>
+    /// <exception cref="ArgumentException">A node or its address is invalid, or no voter would remain.</exception>
+    /// <exception cref="QuorumUnavailableException">The change did not finish within
+    /// <see cref="ReplicationClientOptions.CallTimeout"/>, as when a new voter has much to copy. Repeat the
+    /// call.</exception>
     /// <exception cref="ReplicationException">Over TLS: the certificate is neither an operator's nor a
     /// node's.</exception>
     public Task<GroupMembership> ChangeMembershipAsync(
@@ -287,7 +284,7 @@ public sealed class ReplicationClient : IDisposable
         node => _endpoints.Learn(node.Address)?.NextConnection(isPipelined: false).Channel,
         _time);
 
-    /// <summary>Closes the connections. Writes under way end as Indeterminate, reads with an exception.</summary>
+    /// <summary>Closes the connections. Writes in flight end as Indeterminate, and reads throw.</summary>
     public void Dispose()
     {
         Producers.Abort();

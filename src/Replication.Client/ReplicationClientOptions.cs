@@ -6,10 +6,7 @@ using Replication.Grpc;
 
 namespace Replication;
 
-/// <summary>
-/// Settings of a client that hosts no replica. Checked when the client is made; an error names the setting and the
-/// value.
-/// </summary>
+/// <summary>The settings of a <see cref="Grpc.ReplicationClient"/>, which validates and copies them.</summary>
 public sealed class ReplicationClientOptions
 {
     /// <summary>
@@ -28,11 +25,9 @@ public sealed class ReplicationClientOptions
     /// <value>The default value is 10 s. From 10 ms to 10 min.</value>
     public TimeSpan CallTimeout { get; set; } = TimeSpan.FromSeconds(10);
 
-    /// <summary>
-    /// Gets or sets how long one attempt may take, where another may follow: reads, and writes with a request id.
-    /// Other writes get at least half of the time that is left. An attempt whose request or response is still on its
-    /// way goes on, at most until <see cref="CallTimeout"/>.
-    /// </summary>
+    /// <summary>Gets or sets the timeout of one attempt of a read, or of a write with a request id. Other writes get at
+    /// least half of the remaining time. An attempt that is still transferring data may continue until
+    /// <see cref="CallTimeout"/>.</summary>
     /// <value>The default value is 2 s. From 10 ms to 10 min.</value>
     public TimeSpan AttemptTimeout { get; set; } = TimeSpan.FromSeconds(2);
 
@@ -40,15 +35,15 @@ public sealed class ReplicationClientOptions
     /// <value>The default value is 1 s. From 10 ms to 60 s.</value>
     public TimeSpan ConnectTimeout { get; set; } = TimeSpan.FromSeconds(1);
 
-    /// <summary>Gets or sets the connections to each node; calls take turns, up to 64 small ones that can
-    /// leave together at a time.</summary>
+    /// <summary>Gets or sets the number of connections to each node. Calls use them in turn, in runs of up to 64 small
+    /// calls.</summary>
     /// <value>The default value is 1. From 1 to 64.</value>
     public int ConnectionsPerNode { get; set; } = 1;
 
-    /// <summary>Gets the authorities whose certificates count; empty for those of the system.</summary>
+    /// <summary>Gets the trusted root certificates; empty for the system's.</summary>
     public X509Certificate2Collection Authorities { get; private set; } = [];
 
-    /// <summary>Gets or sets the certificate that this client shows, with its private key; null for none.</summary>
+    /// <summary>Gets or sets the client certificate, with its private key; null for none.</summary>
     public X509Certificate2? Certificate { get; set; }
 
     /// <summary>Gets the intermediate certificates that are sent with <see cref="Certificate"/>.</summary>
@@ -69,16 +64,13 @@ public sealed class ReplicationClientOptions
     /// should cache its result. If it throws, the call is retried as if the node were unreachable.</summary>
     public Func<CancellationToken, ValueTask<string>>? TokenProvider { get; set; }
 
-    /// <summary>
-    /// Gets or sets the cluster whose node certificates are taken whatever the host name; null to check the host name
-    /// instead.
-    /// </summary>
+    /// <summary>Gets or sets the cluster whose node certificates are accepted for any host name; null to check host
+    /// names instead.</summary>
     /// <value>Null by default.</value>
     public Guid? ClusterId { get; set; }
 
-    /// <summary>
-    /// Gets or sets whether plain text may leave this machine: anyone on the way can read and change everything.
-    /// </summary>
+    /// <summary>Gets or sets whether connections without TLS may leave this machine. Anyone on the network path can
+    /// then read and change all data.</summary>
     /// <value>The default value is false.</value>
     public bool AllowPlaintextBeyondLoopback { get; set; }
 

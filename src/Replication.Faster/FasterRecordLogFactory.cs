@@ -5,11 +5,9 @@ using Replication.Storage.Records;
 
 namespace Replication.Faster;
 
-/// <summary>Opens record logs on Microsoft FASTER's FasterLog.</summary>
-/// <remarks>
-/// Stateless and callable from any thread. The files are those that <see cref="SegmentRecordLogFactory"/> leaves, byte
-/// for byte.
-/// </remarks>
+/// <summary>Opens record logs on Microsoft FASTER's FasterLog. Thread-safe.</summary>
+/// <remarks>Its files are identical to those of <see cref="SegmentRecordLogFactory"/>, so a node can switch between the
+/// two.</remarks>
 public sealed class FasterRecordLogFactory : IRecordLogFactory, IBuiltInRecordLogFactory
 {
     /// <inheritdoc/>

@@ -24,16 +24,10 @@ using Replication.Transport;
 
 namespace Replication.Grpc;
 
-/// <summary>
-/// The network of a node: frames over TCP or TLS to its peers, and for clients the key-value API, the members of groups
-/// and the health service as gRPC, on one port.
-/// </summary>
-/// <remarks>
-/// To each peer this node dials two connections, so that entries never delay votes and heartbeats. Nodes of the cluster
-/// that are no members as far as this node knows are heard, and answered while they stay connected.
-/// Clients are answered with status Unavailable until <see cref="Serve(ReplicaHost)"/> names the host. Callable from
-/// any thread.
-/// </remarks>
+/// <summary>A node's network. One port carries the peer connections, over TCP or TLS, and the gRPC API for clients.
+/// Thread-safe.</summary>
+/// <remarks>The node opens two connections to each peer, so that log entries never delay votes and heartbeats. Clients
+/// get the status Unavailable until <see cref="Serve(ReplicaHost)"/> is called.</remarks>
 public sealed class GrpcTransport
     : ITransport, ILinkTransport, ILinkDirectory, IFallbackTransport, IPlacementPolicy, ILivenessServer,
     IRoutingTransport, IEnrollingTransport, IRedialingTransport, IPeerOutages
@@ -58,11 +52,10 @@ public sealed class GrpcTransport
     // One close for all who ask, so that the port is free for each of them when it ends.
     private readonly Lazy<Task> _closed;
 
-    /// <summary>Creates the network of the node that a data directory belongs to.</summary>
+    /// <summary>Creates the transport of the node that owns a data directory.</summary>
     /// <param name="options">The settings; checked here.</param>
-    /// <param name="directory">The open data directory: identity, members, and what is known of the peers' directories.
-    /// Not disposed here.</param>
-    /// <param name="loggers">Where log lines go; nowhere by default.</param>
+    /// <param name="directory">The open data directory. The caller keeps ownership.</param>
+    /// <param name="loggers">Receives the logs; null for none.</param>
     /// <param name="time">The clock; the system's by default.</param>
     /// <exception cref="ArgumentException">A setting or the policy is invalid, or the certificate cannot be
     /// loaded, is not this node's, or fails the check of its chain, usage and dates.</exception>
@@ -116,25 +109,17 @@ public sealed class GrpcTransport
     internal PortResources Resources =>
         new(_options, _tls, _connections, Services.Gate, _loggers, _time, Services.Memory);
 
-    /// <summary>
-    /// Gets the bound address; null before the start. Its port is the real one also where 0 was asked for.
-    /// </summary>
+    /// <summary>Gets the bound address, with the real port if 0 was requested; null before the start.</summary>
     public Uri? Address => _listener?.Address;
 
-    /// <summary>
-    /// Gets the number of messages that were dropped, because a queue was full, no connection stood or the node is
-    /// unknown.
-    /// </summary>
+    /// <summary>Gets how many messages were dropped because a queue was full, the peer was not connected, or the peer
+    /// is unknown.</summary>
     public long DroppedMessages => _links.Dropped;
 
-    /// <summary>Gets whether messages to a peer can leave.</summary>
-    /// <param name="peer">The peer.</param>
-    /// <returns>False also for nodes that are no peers.</returns>
+    /// <summary>Gets whether the connections to a peer are open. It is false for an unknown node.</summary>
     public bool IsConnectedTo(NodeId peer) => _links.Find(peer) is { IsUp: true };
 
-    /// <summary>Gets why the last attempt to reach a peer failed.</summary>
-    /// <param name="peer">The peer.</param>
-    /// <returns>Null if it did not.</returns>
+    /// <summary>Gets why the last attempt to connect to a peer failed; null if it succeeded.</summary>
     public string? LastFailureOf(NodeId peer) => _links.Find(peer)?.LastFailure;
 
     /// <inheritdoc/>
@@ -232,10 +217,9 @@ public sealed class GrpcTransport
         await ReloadCertificatesAsync().ConfigureAwait(false)
         & (Services.Gate is null || await Services.Gate.ReloadAsync().ConfigureAwait(false));
 
-    /// <summary>
-    /// Answers clients with the stores of a host from now on, and reports health as serving until the host is faulted.
-    /// </summary>
-    /// <param name="host">The running host whose transport this is.</param>
+    /// <summary>Starts serving a host's groups to clients. The health service reports serving until the host
+    /// faults.</summary>
+    /// <param name="host">The running host that uses this transport.</param>
     public void Serve(ReplicaHost host)
     {
         ArgumentNullException.ThrowIfNull(host);

@@ -6,30 +6,21 @@ using Replication.Raft.Primitives;
 
 namespace Replication.Grpc;
 
-/// <summary>
-/// Settings of a node's network. Checked when the transport is made; an error names the setting and the value.
-/// </summary>
+/// <summary>The settings of a <see cref="GrpcTransport"/>. Its constructor validates them.</summary>
 public sealed class GrpcTransportOptions
 {
-    /// <summary>Gets or sets where the node listens, for peers and clients alike.</summary>
-    /// <value>
-    /// The default value is the loopback with a free port. Plain text (no <see cref="Certificate"/>) only on a loopback
-    /// address.
-    /// </value>
+    /// <summary>Gets or sets where the node listens for peers and clients.</summary>
+    /// <value>The default is the loopback address with a free port. Any other address needs a <see cref="Certificate"/>
+    /// or <see cref="AllowPlaintextBeyondLoopback"/>.</value>
     [ConfigurationKeyName(nameof(ListenSection))] // A strict binder fails on this type; ListenSection takes the key.
     public IPEndPoint Listen { get; set; } = new(IPAddress.Loopback, 0);
 
-    /// <summary>
-    /// Gets where this node dials its peers, where that differs from the address in the membership: proxies, NAT,
-    /// Compose networks.
-    /// </summary>
-    /// <value>Empty by default. <c>http</c> without and <c>https</c> with a <see cref="Certificate"/>.</value>
+    /// <summary>Gets the addresses at which this node dials peers instead of their member addresses, as behind a proxy
+    /// or NAT.</summary>
+    /// <value>Empty by default. Use <c>https</c> with a <see cref="Certificate"/>, and <c>http</c> without.</value>
     public IDictionary<NodeId, Uri> PeerAddresses { get; } = new Dictionary<NodeId, Uri>();
 
-    /// <summary>
-    /// Gets the addresses told to clients that ask for the leader, where they differ from the address in the
-    /// membership.
-    /// </summary>
+    /// <summary>Gets the addresses that clients are given instead of the member addresses.</summary>
     /// <value>Empty by default.</value>
     public IDictionary<NodeId, Uri> AdvertisedAddresses { get; } = new Dictionary<NodeId, Uri>();
 
@@ -50,10 +41,8 @@ public sealed class GrpcTransportOptions
     /// <value>Null by default. The node reads them again every 10 s, and ignores changes that are invalid.</value>
     public CertificateFiles? CertificateFiles { get; set; }
 
-    /// <summary>
-    /// Gets the authorities whose certificates count, for peers and for clients. At least one with a
-    /// <see cref="Certificate"/>.
-    /// </summary>
+    /// <summary>Gets the trusted root certificates for peers and clients. A <see cref="Certificate"/> needs at least
+    /// one.</summary>
     public X509Certificate2Collection Authorities { get; } = [];
 
     /// <summary>
@@ -66,9 +55,8 @@ public sealed class GrpcTransportOptions
     /// <summary>Gets the access policy and token settings. Without a policy, callers may use all data.</summary>
     public AccessOptions Access { get; } = new();
 
-    /// <summary>
-    /// Gets or sets whether plain text may leave this machine: anyone on the way can read and change everything.
-    /// </summary>
+    /// <summary>Gets or sets whether connections without TLS may leave this machine. Anyone on the network path can
+    /// then read and change all data.</summary>
     /// <value>The default value is false. If true a warning is logged at each start.</value>
     public bool AllowPlaintextBeyondLoopback { get; set; }
 
@@ -76,26 +64,21 @@ public sealed class GrpcTransportOptions
     /// <value>The default value is 2 s. From 50 ms to 60 s.</value>
     public TimeSpan ConnectTimeout { get; set; } = TimeSpan.FromSeconds(2);
 
-    /// <summary>
-    /// Gets or sets the pause after the first failed attempt to reach a peer; it doubles with each further one.
-    /// </summary>
-    /// <value>
-    /// The default value is 20 ms. From 1 ms to <see cref="ReconnectDelayMax"/>. Each pause is drawn from half to the
-    /// whole of it.
-    /// </value>
+    /// <summary>Gets or sets the delay after the first failed attempt to connect to a peer. It doubles with each
+    /// further failure.</summary>
+    /// <value>The default value is 20 ms. From 1 ms to <see cref="ReconnectDelayMax"/>. Jitter shortens each delay by
+    /// up to half.</value>
     public TimeSpan ReconnectDelayMin { get; set; } = TimeSpan.FromMilliseconds(20);
 
-    /// <summary>Gets or sets the longest pause between two attempts to reach a peer.</summary>
+    /// <summary>Gets or sets the longest delay between two attempts to connect to a peer.</summary>
     /// <value>The default value is 1 s. At most 60 s.</value>
     public TimeSpan ReconnectDelayMax { get; set; } = TimeSpan.FromSeconds(1);
 
-    /// <summary>Gets or sets after how much silence a peer is asked whether it is still there.</summary>
+    /// <summary>Gets or sets how long a peer may be silent before it is pinged.</summary>
     /// <value>The default value is 1 s, which is also the shortest. At most 60 s.</value>
     public TimeSpan KeepAliveInterval { get; set; } = TimeSpan.FromSeconds(1);
 
-    /// <summary>
-    /// Gets or sets how long the answer to that may take before the connection is given up and dialled anew.
-    /// </summary>
+    /// <summary>Gets or sets how long the response to a ping may take before the connection is reopened.</summary>
     /// <value>The default value is 2 s. From 1 s to 60 s.</value>
     public TimeSpan KeepAliveTimeout { get; set; } = TimeSpan.FromSeconds(2);
 
@@ -115,7 +98,7 @@ public sealed class GrpcTransportOptions
     /// <value>The default value is 64 MiB. At least 4 MiB, so that a batch of the largest size fits.</value>
     public long BulkQueueBytesMax { get; set; } = 64L << 20;
 
-    /// <summary>Gets or sets how long calls under way may still run when the transport closes.</summary>
+    /// <summary>Gets or sets how long running calls may continue when the transport is disposed.</summary>
     /// <value>The default value is 2 s. From 0 to 10 s.</value>
     public TimeSpan StopGrace { get; set; } = TimeSpan.FromSeconds(2);
 

@@ -4,8 +4,8 @@ using Replication.Raft.Quorums;
 
 namespace Replication.Raft;
 
-/// <summary>Settings of one core; equal on all nodes of a group but for the node, the seed and the founders of one that
-/// joined.</summary>
+/// <summary>The settings of a <see cref="RaftCore"/>. Use the same values on all nodes, except for
+/// <see cref="NodeId"/>, <see cref="Seed"/> and the <see cref="Founders"/> of a node that joins.</summary>
 public sealed class RaftConfig
 {
     /// <summary>Gets this node.</summary>
@@ -15,22 +15,17 @@ public sealed class RaftConfig
     /// later.</summary>
     public required Membership Founders { get; init; }
 
-    /// <summary>
-    /// Gets the seed of the core's random numbers: election timeouts, and where the numbers of forwarded reads begin.
-    /// </summary>
-    /// <remarks>
-    /// Take another one at each start of a node. With the seed of its earlier life, a late answer to a read of that
-    /// life could pass for the answer to a new one.
-    /// </remarks>
+    /// <summary>Gets the seed for election timeouts and for the ids of forwarded reads.</summary>
+    /// <remarks>Use a new seed at each start. Otherwise a late reply to a read from before the restart could be taken
+    /// for the reply to a new one.</remarks>
     public required ulong Seed { get; init; }
 
     /// <summary>Gets the time between two heartbeats of a leader.</summary>
     /// <value>The default value is 50 ms.</value>
     public TimeSpan HeartbeatInterval { get; init; } = TimeSpan.FromMilliseconds(50);
 
-    /// <summary>Gets the time between two heartbeats of a leader whose group has been idle for a second or
-    /// so.</summary>
-    /// <value>The default value is zero: as <see cref="HeartbeatInterval"/>.</value>
+    /// <summary>Gets the time between heartbeats once the group has been idle for about a second.</summary>
+    /// <value>The default value is zero, which means <see cref="HeartbeatInterval"/>.</value>
     public TimeSpan IdleHeartbeatInterval { get; init; }
 
     /// <summary>Gets the shortest time a follower waits for its leader before it stands for election.</summary>
@@ -42,21 +37,17 @@ public sealed class RaftConfig
     /// <value>The default value is 600 ms. More than <see cref="ElectionTimeoutMin"/>.</value>
     public TimeSpan ElectionTimeoutMax { get; init; } = TimeSpan.FromMilliseconds(600);
 
-    /// <summary>Gets the lease duration that this node as leader gives the group; see
-    /// <see cref="Membership.LeaseDuration"/>.</summary>
+    /// <summary>Gets the <see cref="Membership.LeaseDuration"/> that this node sets when it leads.</summary>
     /// <value>The default value is zero: no leases. Less than <see cref="ElectionTimeoutMin"/>.</value>
     public TimeSpan LeaseDuration { get; init; }
 
-    /// <summary>Gets by how much the clock of a node may run fast or slow, as a part of one, before leases are
-    /// unsafe.</summary>
-    /// <value>The default value is 0.1: time services set clocks right by having them run up to a twelfth fast or slow,
-    /// and quartz adds next to nothing. From 0 to 0.25.</value>
+    /// <summary>Gets the largest error in a clock's rate, as a fraction, with which leases are safe.</summary>
+    /// <value>The default value is 0.1, because time services slew clocks by up to 8.3%. From 0 to 0.25.</value>
     public double ClockDriftMax { get; init; } = 0.1;
 
-    /// <summary>Gets where this node as leader must know an entry to be durable before it commits it.</summary>
-    /// <value>The default value is <see cref="CopyRule.Majority"/>. All members that a change leads to must be able to
-    /// fulfil it. While those that it needs don't answer, nothing is committed, and a new leader serves no linearizable
-    /// read.</value>
+    /// <summary>Gets the copies that an entry needs before this node, as the leader, commits it.</summary>
+    /// <value>The default value is <see cref="CopyRule.Majority"/>. While the required members are unreachable, nothing
+    /// commits, and a new leader serves no linearizable reads.</value>
     public CopyRule CommitRule { get; init; } = CopyRule.Majority;
 
     /// <summary>Gets the most entries in one AppendEntries.</summary>
@@ -85,7 +76,8 @@ public sealed class RaftConfig
     internal int EntrySizesMax { get; init; } = 65_536;
 }
 
-/// <summary>What a core starts from: the state that a node found on its disk.</summary>
+/// <summary>The persisted state from which a <see cref="RaftCore"/> starts. The default is that of a new
+/// node.</summary>
 public sealed class RaftRecovery
 {
     /// <summary>Gets the persisted term and vote.</summary>
@@ -94,13 +86,11 @@ public sealed class RaftRecovery
     /// <summary>Gets the identity of the last entry removed by compaction; zero if none was.</summary>
     public LogId Base { get; init; }
 
-    /// <summary>Gets who belonged to the group as of <see cref="Base"/>; null if that were still the
-    /// founders.</summary>
+    /// <summary>Gets the members at <see cref="Base"/>; null if they are the founders.</summary>
     public Membership? Membership { get; init; }
 
-    /// <summary>
-    /// Gets the headers of all entries after <see cref="Base"/>, in order. The core keeps terms as runs, not these.
-    /// </summary>
+    /// <summary>Gets the headers of all entries after <see cref="Base"/>, in order. The core does not keep a reference
+    /// to them.</summary>
     public IEnumerable<EntryHeader> Entries { get; init; } = [];
 
     /// <summary>

@@ -8,8 +8,9 @@ using Replication.Raft.Roles;
 
 namespace Replication.Raft;
 
-/// <summary>The Raft algorithm of one group on one node: equal start and equal inputs give equal outputs.</summary>
-/// <remarks>Not thread-safe: one owner steps it. Payload bytes never enter.</remarks>
+/// <summary>The Raft algorithm for one group on one node. It is deterministic, and never sees the payloads of
+/// entries.</summary>
+/// <remarks>Not thread-safe.</remarks>
 public sealed class RaftCore
 {
     private readonly RaftState _state;
@@ -46,7 +47,7 @@ public sealed class RaftCore
     /// <summary>Gets the settings.</summary>
     public RaftConfig Config { get; }
 
-    /// <summary>Gets what this core is and knows now.</summary>
+    /// <summary>Gets the current role, term, indexes and members.</summary>
     public RaftStatus Status => new()
     {
         Role = _state.Role,
@@ -86,8 +87,8 @@ public sealed class RaftCore
     /// group's log. Does nothing if they already apply.</summary>
     internal void EnablePlacement() => _state.Placement ??= new RaftPlacement();
 
-    /// <summary>Gets who belonged to the group at an index: what a snapshot of the state there must hold.</summary>
-    /// <param name="index">From the last compacted one on.</param>
+    /// <summary>Gets the members at an index, to store them in a snapshot.</summary>
+    /// <param name="index">The last compacted index, or a later one.</param>
     public Membership MembershipAt(LogIndex index)
     {
         ArgumentOutOfRangeException.ThrowIfLessThan(index, _state.Log.Base.Index);
@@ -103,26 +104,23 @@ public sealed class RaftCore
         return _state.Log.TermAt(index);
     }
 
-    /// <summary>Gets up to which entry everything is durable wherever a rule asks for, as the leader knows
-    /// it.</summary>
-    /// <param name="rule">The rule; measured by the members that the group is to have.</param>
-    /// <returns>Zero on a node that doesn't lead, and if the members can't fulfil the rule.</returns>
+    /// <summary>Gets the last index whose copies satisfy a rule, as far as the leader knows.</summary>
+    /// <param name="rule">The rule. During a change, it applies to the new members.</param>
+    /// <returns>Zero if this node is not the leader, or the members cannot satisfy the rule.</returns>
     public LogIndex CopiedTo(CopyRule rule) =>
         _state.Role == RaftRole.Leader ? _state.Peers.CopiedTo(rule, _state.Ledger.DurableIndex) : LogIndex.Zero;
 
-    /// <summary>Gets on how many nodes that may lead an entry is durable, as the leader knows it.</summary>
-    /// <param name="index">The entry.</param>
-    /// <returns>0 on a node that doesn't lead.</returns>
+    /// <summary>Gets how many voters with data have durably stored an entry; 0 if this node is not the
+    /// leader.</summary>
     public int DataCopies(LogIndex index) =>
         _state.Role == RaftRole.Leader ? _state.Peers.DataCopies(index, _state.Ledger.DurableIndex) : 0;
 
-    /// <summary>Reacts to an input.</summary>
-    /// <param name="input">What happened.</param>
-    /// <param name="now">When; never earlier than in the step before.</param>
-    /// <returns>What to do; the same object each time.</returns>
-    /// <exception cref="ArgumentException">The input breaks its own contract; nothing changed.</exception>
-    /// <exception cref="InvariantViolationException">A rule of the protocol is broken; the core refuses further
-    /// steps.</exception>
+    /// <summary>Processes an input.</summary>
+    /// <param name="input">The event.</param>
+    /// <param name="now">The current time. It must not decrease.</param>
+    /// <returns>What the driver must do. The next step reuses the object.</returns>
+    /// <exception cref="ArgumentException">The input is invalid. Nothing changed.</exception>
+    /// <exception cref="Exception">A safety rule of the protocol is broken. The core refuses further steps.</exception>
     public RaftOutput Step(RaftInput input, Instant now)
     {
         ArgumentNullException.ThrowIfNull(input);

@@ -3,16 +3,14 @@ using Replication.Raft.Primitives;
 
 namespace Replication.Raft;
 
-/// <summary>What the driver must do after a step. One object per core, reused: read it before the next step.</summary>
-/// <remarks>
-/// Order of duties: (1) send <see cref="Messages"/>; (2) persist, in this order and in one batch,
-/// <see cref="HardState"/>, the new beginning <see cref="SnapshotId"/>, the truncation <see cref="TruncateFrom"/>, the
-/// entries <see cref="AppendFirst"/> to <see cref="AppendLast"/>; (3) when that and everything before it is durable,
-/// send
-/// <see cref="MessagesAfterPersist"/> and give <see cref="Persisted"/> to the core. If nothing is to be
-/// persisted (<see cref="PersistSequence"/> is that of an earlier output) the messages of (3) still wait for that
-/// sequence. Committed entries may be applied when they are durable here.
-/// </remarks>
+/// <summary>What the driver must do after a step. The core reuses the object, so read it before the next
+/// step.</summary>
+/// <remarks>First send <see cref="Messages"/>. Then persist <see cref="HardState"/>, <see cref="SnapshotId"/>,
+/// <see cref="TruncateFrom"/> and the entries from <see cref="AppendFirst"/> to <see cref="AppendLast"/>, in that order
+/// and in one batch. Once everything up to <see cref="PersistSequence"/> is durable, send
+/// <see cref="MessagesAfterPersist"/> and pass <see cref="Persisted"/> to the core. Those messages wait for the
+/// sequence even if this output has nothing to persist. Apply committed entries once they are durable on this
+/// node.</remarks>
 public sealed class RaftOutput
 {
     /// <summary>Gets messages that may leave at once.</summary>
@@ -39,45 +37,39 @@ public sealed class RaftOutput
     /// <summary>Gets the hard state to persist; null if unchanged.</summary>
     public HardState? HardState { get; internal set; }
 
-    /// <summary>
-    /// Gets the first index that is void from now on, to be persisted before the entries; zero if nothing is
-    /// truncated.
-    /// </summary>
+    /// <summary>Gets the first index to delete from the log before appending; zero for none.</summary>
     public LogIndex TruncateFrom { get; internal set; }
 
     /// <summary>Gets the first index to append and persist; zero if there is none.</summary>
     public LogIndex AppendFirst { get; internal set; }
 
     /// <summary>Gets the last index to append and persist; zero if there is none.</summary>
-    /// <remarks>
-    /// For a <see cref="Propose"/> the range is the proposed entries in order. For a received AppendEntries it
-    /// is a suffix of that message's entries. Otherwise it is one entry of the core's own: <see cref="Membership"/>, or
-    /// the no-op of a leader that is new, or whose disk hangs.
-    /// </remarks>
+    /// <remarks>After <see cref="Propose"/>, the range has the proposed entries. After a received AppendEntries, it is
+    /// a suffix of that message's entries. Otherwise it is one entry that the core created: <see cref="Membership"/> or
+    /// a no-op.</remarks>
     public LogIndex AppendLast { get; internal set; }
 
-    /// <summary>Gets what the appended entry holds if it is one of the core's own that changes the membership; null
-    /// otherwise.</summary>
+    /// <summary>Gets the content of the appended entry if the core created a membership entry; otherwise
+    /// null.</summary>
     public Membership? Membership { get; internal set; }
 
-    /// <summary>Gets the entry of an installed snapshot, or on a witness the one that its leader named, behind which
-    /// the log begins anew, to be persisted with the membership there; zero if it goes on.</summary>
-    /// <remarks>Every entry that the log held before is void.</remarks>
+    /// <summary>Gets the entry after which the log restarts, because a snapshot was installed or a witness was behind;
+    /// otherwise zero.</summary>
+    /// <remarks>Persist it with the members at that entry, and discard all earlier contents of the log.</remarks>
     public LogId SnapshotId { get; internal set; }
 
-    /// <summary>Gets the followers that need a snapshot: what they lack is compacted here.</summary>
-    /// <remarks>The driver sends one, and gives <see cref="SnapshotEnded"/> when that is over.
-    /// Whether it arrived is told by the follower's own core.</remarks>
+    /// <summary>Gets the followers that are behind the compacted log.</summary>
+    /// <remarks>Send each a snapshot, and pass <see cref="SnapshotEnded"/> when the transfer ends.</remarks>
     public List<NodeId> SnapshotsWanted { get; } = [];
 
-    /// <summary>Gets how the step's proposal fared; <see cref="ProposalResult.None"/> for other inputs.</summary>
+    /// <summary>Gets the result of the step's proposal; <see cref="ProposalResult.None"/> for other inputs.</summary>
     public ProposalResult Proposal { get; internal set; }
 
-    /// <summary>Gets when the core wants to be stepped next, at the latest.</summary>
+    /// <summary>Gets the time by which the driver must pass <see cref="TimePassed"/>.</summary>
     public Instant NextDeadline { get; internal set; }
 }
 
-/// <summary>How a proposal fared.</summary>
+/// <summary>Whether the core accepted a proposal or a change of members.</summary>
 public enum ProposalResult
 {
     /// <summary>The step had no proposal.</summary>
@@ -95,22 +87,20 @@ public enum ProposalResult
     /// <summary>An earlier change of the membership isn't committed yet, or the leader's first entry isn't.</summary>
     MembershipChangeInProgress,
 
-    /// <summary>A new voter doesn't hold nearly the whole log yet, or doesn't answer: take it in as a learner
-    /// first.</summary>
+    /// <summary>A new voter is behind or does not respond. Add it as a learner first.</summary>
     MemberNotCaughtUp,
 
-    /// <summary>The membership is that already.</summary>
+    /// <summary>The group already has these members.</summary>
     MembershipUnchanged,
 
-    /// <summary>No majority of the voters to come answers this leader: the change would bring the group to a
-    /// halt.</summary>
+    /// <summary>No majority of the new voters responds, so the change would stop the group.</summary>
     MajorityNotActive,
 
-    /// <summary>A member would become a witness or cease to be one: it must leave, and come back with an empty
+    /// <summary>A member would become a witness or stop being one. Remove it, and add a node with an empty
     /// disk.</summary>
     WitnessCantTurn,
 
-    /// <summary>The members to come could never fulfil the leader's <see cref="RaftConfig.CommitRule"/>.</summary>
+    /// <summary>The new members could never satisfy the leader's <see cref="RaftConfig.CommitRule"/>.</summary>
     CommitRuleUnmet,
 }
 

@@ -3,7 +3,7 @@ using Replication.Raft.Primitives;
 
 namespace Replication.Raft;
 
-/// <summary>What a core is and knows at one moment.</summary>
+/// <summary>The state of a <see cref="RaftCore"/> at one moment.</summary>
 public readonly record struct RaftStatus
 {
     /// <summary>Gets the role.</summary>
@@ -30,24 +30,22 @@ public readonly record struct RaftStatus
     /// <summary>Gets the last index removed by compaction.</summary>
     public LogIndex CompactedIndex { get; init; }
 
-    /// <summary>
-    /// Gets the highest index at or below which, by a leader's word, no member needs entries any more.
-    /// </summary>
+    /// <summary>Gets the index up to which, according to the leader, every member has the log.</summary>
     public LogIndex CompactionFloor { get; init; }
 
     /// <summary>Gets the node that leadership is being handed to; none if it isn't.</summary>
     public NodeId TransferTarget { get; init; }
 
-    /// <summary>Gets who belongs to the group: the latest membership in the log, committed or not.</summary>
+    /// <summary>Gets the latest membership in the log, committed or not.</summary>
     public Membership Membership { get => field ?? Membership.None; init; }
 
-    /// <summary>Gets the entry that holds it; the last compacted one if that, or one before it, does.</summary>
+    /// <summary>Gets the index of that membership's entry, or <see cref="CompactedIndex"/> if the entry was
+    /// compacted.</summary>
     public LogIndex MembershipIndex { get; init; }
 
-    /// <summary>Gets until when no other node can lead, as long as clocks keep within
-    /// <see cref="RaftConfig.ClockDriftMax"/>; zero if this node has no lease.</summary>
-    /// <remarks>Before that moment the state up to <see cref="CommitIndex"/> answers a linearizable read (thesis
-    /// §6.4.1).</remarks>
+    /// <summary>Gets when this leader's lease ends; zero if it has none.</summary>
+    /// <remarks>Until then, the state at <see cref="CommitIndex"/> can serve linearizable reads, provided that clocks
+    /// stay within <see cref="RaftConfig.ClockDriftMax"/>.</remarks>
     public Instant LeaseUntil { get; init; }
 }
 
@@ -66,9 +64,9 @@ public enum ProgressMode
     /// <summary>One message per round trip, to find where the logs match.</summary>
     Probe,
 
-    /// <summary>A pipelined window.</summary>
+    /// <summary>Several messages in flight, up to the limits in <see cref="RaftConfig"/>.</summary>
     Replicate,
 
-    /// <summary>None: it lacks what is compacted here, and waits for a snapshot.</summary>
+    /// <summary>No entries. The peer is behind the compacted log, and waits for a snapshot.</summary>
     Snapshot,
 }

@@ -3,10 +3,11 @@ using Replication.Raft.Primitives;
 
 namespace Replication.Hosting;
 
-/// <summary>How a command of a user's state machine ended.</summary>
+/// <summary>The result of a command to a custom state machine.</summary>
 public readonly record struct StateMachineResult
 {
-    /// <summary>Gets the outcome; never ConditionFailed, which is for the machine to say in its result.</summary>
+    /// <summary>Gets the outcome. It is never ConditionFailed: a machine reports such failures in
+    /// <see cref="Result"/>.</summary>
     public WriteOutcome Outcome { get; init; }
 
     /// <summary>Gets why it was rejected.</summary>
@@ -15,18 +16,18 @@ public readonly record struct StateMachineResult
     /// <summary>Gets the last error of a remote write that failed, such as a refused connection; or null.</summary>
     public string? Detail { get; internal init; }
 
-    /// <summary>Gets the leader as far as known; none if not.</summary>
+    /// <summary>Gets the leader that the responding node knows; <c>NodeId.None</c> if it knows none.</summary>
     public NodeId Leader { get; init; }
 
-    /// <summary>Gets the entry: where it was executed, or, if indeterminate, where it may stand (zero if
-    /// unknown).</summary>
+    /// <summary>Gets the command's entry in the Raft log. For an indeterminate command, it is the entry that may
+    /// commit, or zero if unknown.</summary>
     public LogId Id { get; init; }
 
     /// <summary>Gets the log time of that entry if committed.</summary>
     public HybridTimestamp Timestamp { get; init; }
 
-    /// <summary>Gets on how many nodes that may lead the entry was known to be durable when it was answered, if
-    /// committed; 0 if the node that answered did not lead any more.</summary>
+    /// <summary>Gets how many voters with data had flushed a committed command when it was acknowledged; 0 if the
+    /// responding node was no longer the leader.</summary>
     public int DataCopies { get; init; }
 
     /// <summary>Gets what the machine returned if committed.</summary>

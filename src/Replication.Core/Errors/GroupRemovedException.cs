@@ -2,7 +2,7 @@ using Replication.Errors;
 
 namespace Replication;
 
-/// <summary>A group was removed from this node: nothing can be written to it or read from it here any more.</summary>
+/// <summary>A group was removed from this node, so the handle can no longer read or write it.</summary>
 public sealed class GroupRemovedException : ReplicationException
 {
     /// <summary>Creates an error.</summary>

@@ -2,8 +2,7 @@ using Replication.Errors;
 
 namespace Replication;
 
-/// <summary>A replicated log was asked for a record that was given up by a trim. Reading on is possible from the first
-/// position kept.</summary>
+/// <summary>The requested record of a log was trimmed. Continue from <see cref="FirstPosition"/>.</summary>
 public sealed class LogTrimmedException : ReplicationException
 {
     /// <summary>Creates an error.</summary>
@@ -19,7 +18,7 @@ public sealed class LogTrimmedException : ReplicationException
         FirstPosition = firstPosition;
     }
 
-    /// <summary>Gets the position asked for.</summary>
+    /// <summary>Gets the requested position.</summary>
     public long Position { get; }
 
     /// <summary>Gets the first position kept.</summary>

@@ -2,8 +2,7 @@ using Replication.Errors;
 
 namespace Replication;
 
-/// <summary>Bytes from a peer are not a message of the agreed protocol version. Nothing was done with them; the
-/// connection they came over should be closed.</summary>
+/// <summary>A peer sent bytes that are not a message of the agreed protocol version. Close the connection.</summary>
 public sealed class MalformedMessageException : ReplicationException
 {
     /// <inheritdoc cref="ReplicationException(string, Exception)"/>

@@ -2,8 +2,7 @@ using Replication.Errors;
 
 namespace Replication;
 
-/// <summary>A committed entry is in a format of a newer release than this node's: the node stops. Upgrade it.</summary>
-/// <remarks>To skip the entry would make this replica differ from those that can read it.</remarks>
+/// <summary>A committed entry has the format of a newer release, so the node stops. Upgrade the node.</summary>
 public sealed class NewerFormatException : ReplicationException
 {
     /// <inheritdoc cref="ReplicationException(string, Exception)"/>

@@ -1,6 +1,7 @@
 namespace Replication.Errors;
 
-/// <summary>Base of all errors that this library raises for other reasons than a caller's mistake.</summary>
+/// <summary>The base class of this library's errors. Invalid arguments throw <see cref="ArgumentException"/>
+/// instead.</summary>
 public class ReplicationException : Exception
 {
     /// <summary>Creates an error.</summary>
@@ -11,7 +12,6 @@ public class ReplicationException : Exception
     {
     }
 
-    /// <summary>Gets whether the same call may be made again, here or at another node, without doing anything
-    /// twice.</summary>
+    /// <summary>Gets whether the call can be repeated, on this node or another, without taking effect twice.</summary>
     public virtual bool IsSafeToRetry => false;
 }

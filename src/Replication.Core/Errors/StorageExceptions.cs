@@ -2,9 +2,8 @@ using Replication.Errors;
 
 namespace Replication;
 
-/// <summary>A disk failed: this node stops for good. Nothing that depends on the failed operation was
-/// acknowledged.</summary>
-/// <remarks>A failed flush is never retried: the page cache may lie after it.</remarks>
+/// <summary>A disk operation failed, which stops the node. Nothing that depended on it was acknowledged.</summary>
+/// <remarks>A failed flush is never retried, because the page cache is unreliable afterwards.</remarks>
 public sealed class StorageFailedException : ReplicationException
 {
     /// <inheritdoc cref="ReplicationException(string, Exception)"/>
@@ -20,8 +19,8 @@ public sealed class StorageFailedException : ReplicationException
     internal bool IsRefusedRead { get; init; }
 }
 
-/// <summary>A file holds something else than what was written durably. If it holds the state of a store or
-/// log, the node repairs that replica from a peer. Otherwise the node refuses to start or to go on.</summary>
+/// <summary>A file no longer has the data that was durably written. If it holds the state of a store or log, the node
+/// repairs that replica from a peer. Otherwise the node stops, or refuses to start.</summary>
 public sealed class StorageCorruptedException : ReplicationException
 {
     /// <summary>The last sentence of a report of damage: no member can be replaced, nor start on a copy.</summary>
@@ -45,7 +44,7 @@ public sealed class StorageCorruptedException : ReplicationException
     /// <summary>Gets the file.</summary>
     public string File { get; }
 
-    /// <summary>Gets the place in the file, in bytes.</summary>
+    /// <summary>Gets the offset of the damage, in bytes.</summary>
     public long Offset { get; }
 
     /// <inheritdoc/>
@@ -58,8 +57,8 @@ public sealed class StorageCorruptedException : ReplicationException
     internal bool IsDropMark { get; init; }
 }
 
-/// <summary>A data directory can't be used as asked: not initialized, in use, of another node or cluster, or put back
-/// to an older copy. Nothing was changed.</summary>
+/// <summary>A data directory is not initialized, is in use, belongs to another node or cluster, or was rolled back to
+/// an older copy. Nothing was changed.</summary>
 public sealed class DataDirectoryException : ReplicationException
 {
     /// <inheritdoc cref="ReplicationException(string, Exception)"/>

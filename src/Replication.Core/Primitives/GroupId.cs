@@ -5,15 +5,14 @@ using Replication.Raft.Primitives;
 
 namespace Replication;
 
-/// <summary>Short identity of a group on disk and wire: the first 8 bytes, little-endian, of the SHA-256 of its UTF-8
-/// name; if the group begins with members of its own, of the name, a zero byte and their numbers.</summary>
-/// <param name="Value">The number; never 0 for a real group.</param>
-/// <remarks>A host refuses two groups whose names lead to the same number.</remarks>
+/// <summary>Identifies a group on disk and on the wire.</summary>
+/// <param name="Value">The first 8 bytes, little-endian, of the SHA-256 hash of its UTF-8 name, and of its initial
+/// members if it has its own. It is never 0.</param>
+/// <remarks>A host refuses two groups with the same id.</remarks>
 public readonly record struct GroupId(long Value)
 {
-    /// <summary>Computes the identity of a name.</summary>
+    /// <summary>Computes the id of a group that starts with the cluster's founders.</summary>
     /// <param name="name">The group's name: 1 to 128 characters.</param>
-    /// <returns>The identity.</returns>
     public static GroupId FromName(string name)
     {
         ArgumentException.ThrowIfNullOrEmpty(name);

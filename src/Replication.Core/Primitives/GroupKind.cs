@@ -1,6 +1,6 @@
 namespace Replication;
 
-/// <summary>What a group is.</summary>
+/// <summary>The kind of a group.</summary>
 public enum GroupKind
 {
     /// <summary>A key-value store.</summary>
@@ -9,6 +9,6 @@ public enum GroupKind
     /// <summary>A replicated log.</summary>
     ReplicatedLog = 2,
 
-    /// <summary>A state machine of the user's.</summary>
+    /// <summary>A custom state machine.</summary>
     StateMachine = 3,
 }

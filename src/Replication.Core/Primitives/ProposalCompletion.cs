@@ -2,7 +2,7 @@ using Replication.Raft.Primitives;
 
 namespace Replication;
 
-/// <summary>How a write ended (Jepsen: ok, fail, fail, info).</summary>
+/// <summary>The outcome of a write.</summary>
 public enum WriteOutcome
 {
     /// <summary>Committed and applied.</summary>
@@ -11,29 +11,29 @@ public enum WriteOutcome
     /// <summary>Committed and applied, but its condition did not hold: it changed nothing.</summary>
     ConditionFailed = 2,
 
-    /// <summary>This call was not executed, for certain, and won't be; but for reasons about a session nothing of it
-    /// entered any log.</summary>
-    /// <remarks>It says nothing of earlier calls with the same request id: if one of those ended as
-    /// <see cref="Indeterminate"/>, it may have been executed, or may still be.</remarks>
+    /// <summary>This call was not executed, and never will be.</summary>
+    /// <remarks>An earlier call with the same request id that ended as <see cref="Indeterminate"/> may still have taken
+    /// effect, or may do so later.</remarks>
     Rejected = 3,
 
-    /// <summary>Nobody can say now: it may have been committed, or may be later, or never.</summary>
+    /// <summary>The outcome is unknown. The write may have been committed, may be committed later, or may never
+    /// be.</summary>
     Indeterminate = 4,
 }
 
-/// <summary>Why a write was rejected or a read can't be served.</summary>
+/// <summary>Why a write was rejected, or a read could not be served.</summary>
 public enum RejectReason
 {
-    /// <summary>It was not.</summary>
+    /// <summary>The call was not rejected.</summary>
     None = 0,
 
-    /// <summary>This node doesn't lead, and forwarding is off or no leader is known.</summary>
+    /// <summary>This node is not the leader, and either forwarding is off or it knows no leader.</summary>
     NotLeader = 1,
 
-    /// <summary>No leader could confirm itself with a majority in time.</summary>
+    /// <summary>No leader reached a majority in time.</summary>
     NoQuorum = 2,
 
-    /// <summary>The queues are full.</summary>
+    /// <summary>The node's queues are full. Retry after a delay.</summary>
     Overloaded = 3,
 
     /// <summary>Free disk space is below ReplicaHostOptions.DiskReserveBytes. Delete keys, trim logs, or add
@@ -55,29 +55,26 @@ public enum RejectReason
     /// <summary>The session's sequence is outside its window: too old, or too far ahead.</summary>
     SequenceOutOfWindow = 9,
 
-    /// <summary>Leadership is being handed over; ask again in a moment.</summary>
+    /// <summary>The leadership is being transferred. Retry shortly.</summary>
     TransferInProgress = 10,
 
-    /// <summary>The group has as many client sessions as it may; nothing was opened.</summary>
+    /// <summary>The group has reached its limit of client sessions.</summary>
     SessionsFull = 11,
 
-    /// <summary>Another change of the members came first, or is not finished; look at the members and ask
-    /// again.</summary>
+    /// <summary>Another change of members came first, or has not finished. Read the members, and retry.</summary>
     MembershipChangeInProgress = 12,
 
-    /// <summary>A new voter does not hold nearly the whole log yet.</summary>
+    /// <summary>A new voter has not caught up with the log yet.</summary>
     MemberNotCaughtUp = 13,
 
-    /// <summary>No majority of the voters that a change of members leads to answers; it was not begun, since it could
-    /// not end.</summary>
+    /// <summary>No majority of the new voters responds, so the change of members was not started.</summary>
     MajorityNotActive = 14,
 
-    /// <summary>The members can't fulfil the rule that says where an entry must be: the group's own, or that of the
-    /// call.</summary>
+    /// <summary>The members cannot satisfy the group's commit rule or the call's durability level.</summary>
     CopyRuleUnmet = 15,
 
-    /// <summary>A member would become a witness or cease to be one: it must leave, and what it is to be comes in under
-    /// a new number, with an empty directory.</summary>
+    /// <summary>A member would become a witness or stop being one. Remove it, and add a node with a new id and an empty
+    /// directory.</summary>
     WitnessCantTurn = 16,
 
     /// <summary>The write adds keys or log records, and those have reached the memory quota of a data member. Delete

@@ -3,7 +3,7 @@ using Replication.Primitives;
 
 namespace Replication;
 
-/// <summary>Sizes that a key-value store accepts; equal on all nodes of a group.</summary>
+/// <summary>The size limits of key-value stores. Use the same values on all nodes.</summary>
 public sealed class KeyValueLimits
 {
     /// <summary>Gets or sets the largest key.</summary>
@@ -11,8 +11,7 @@ public sealed class KeyValueLimits
     public int KeyBytesMax { get; set; } = 4096;
 
     /// <summary>Gets or sets the largest value.</summary>
-    /// <value>In bytes. The default value is 1 MiB. From 1 to 2 MiB, so that a record stays below a page of the log and
-    /// below gRPC's stock 4 MiB.</value>
+    /// <value>In bytes. The default value is 1 MiB. From 1 byte to 2 MiB.</value>
     public int ValueBytesMax { get; set; } = 1 << 20;
 
     /// <summary>Gets or sets the largest batch, encoded.</summary>

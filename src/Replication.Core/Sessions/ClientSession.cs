@@ -1,12 +1,8 @@
 namespace Replication;
 
-/// <summary>A client session of a group: hands out request ids and remembers which are answered. Callable from any
-/// thread.</summary>
-/// <remarks>
-/// The group keeps the results of the 1,024 sequences from the lowest one on that is not completed, and at most about 1
-/// MiB of
-/// them: a client that never calls <see cref="Complete"/> is Rejected(SequenceOutOfWindow) when they are used up.
-/// </remarks>
+/// <summary>Issues the request ids that make retries of a group's writes exactly-once. Thread-safe.</summary>
+/// <remarks>Call <see cref="Complete"/> for each id. The group remembers the results of 1,024 ids from the oldest
+/// incomplete one, up to about 1 MiB. Beyond that, it rejects writes with SequenceOutOfWindow.</remarks>
 public sealed class ClientSession
 {
     private readonly Lock _lock = new();
@@ -14,9 +10,10 @@ public sealed class ClientSession
     private long _next = 1;
     private long _floor = 1;
 
-    /// <summary>Takes up a session that its group has opened and that has not written yet.</summary>
-    /// <param name="id">The number that the group gave it.</param>
-    /// <param name="timeout">After how much log time without a write it expires.</param>
+    /// <summary>Creates the handle of a session that is already open and has not written yet. Applications call
+    /// <c>OpenSessionAsync</c> instead.</summary>
+    /// <param name="id">The id that the group assigned.</param>
+    /// <param name="timeout">The log time without a write after which it expires.</param>
     public ClientSession(long id, TimeSpan timeout)
     {
         ArgumentOutOfRangeException.ThrowIfNegativeOrZero(id);
@@ -24,10 +21,10 @@ public sealed class ClientSession
         Timeout = timeout;
     }
 
-    /// <summary>Gets the session's number, unique in its group.</summary>
+    /// <summary>Gets the session's id, which is unique in its group.</summary>
     public long Id { get; }
 
-    /// <summary>Gets after how much log time without a write it expires.</summary>
+    /// <summary>Gets the log time without a write after which it expires.</summary>
     public TimeSpan Timeout { get; }
 
     /// <summary>Gets the id of the next write. Use it for every retry of that write, then call
@@ -41,13 +38,11 @@ public sealed class ClientSession
         }
     }
 
-    /// <summary>Says that a write won't be retried: its outcome is known, or the caller gives it up. Saying it twice
-    /// changes nothing.</summary>
-    /// <remarks>A write that is neither completed nor retried keeps its place: after 1,024 later ones the session takes
-    /// no more.</remarks>
+    /// <summary>Marks a write as finished or abandoned, so that the group can forget its result. Repeated calls have no
+    /// effect.</summary>
+    /// <remarks>After 1,024 later ids, an incomplete one blocks the session.</remarks>
     /// <param name="request">The request id.</param>
-    /// <exception cref="ArgumentException">The request id is not of this session, or <see cref="Next"/> never gave
-    /// it.</exception>
+    /// <exception cref="ArgumentException"><see cref="Next"/> of this session did not return the id.</exception>
     public void Complete(RequestId request)
     {
         if (request.SessionId != Id)

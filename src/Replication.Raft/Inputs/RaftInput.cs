@@ -3,7 +3,7 @@ using Replication.Raft.Primitives;
 
 namespace Replication.Raft;
 
-/// <summary>Something that happened, for the core to react to.</summary>
+/// <summary>An event that the driver passes to <see cref="RaftCore.Step"/>.</summary>
 public abstract class RaftInput
 {
     private protected RaftInput()
@@ -11,34 +11,32 @@ public abstract class RaftInput
     }
 }
 
-/// <summary>Time went on: the deadline that the last output named has passed, or may have.</summary>
+/// <summary>Tells the core that its <see cref="RaftOutput.NextDeadline"/> may have passed. It is safe to pass this
+/// early.</summary>
 public sealed class TimePassed : RaftInput
 {
     /// <summary>Gets the only instance.</summary>
     public static TimePassed Instance { get; } = new();
 }
 
-/// <summary>A message arrived. Only messages to this node may be given.</summary>
-/// <param name="message">The message; entries carry their headers.</param>
+/// <summary>A message has arrived. It must be addressed to this node.</summary>
+/// <param name="message">The message, with the headers of its entries.</param>
 public sealed class MessageReceived(RaftMessage message) : RaftInput
 {
     /// <summary>Gets the message.</summary>
     public RaftMessage Message { get; } = message;
 }
 
-/// <summary>
-/// The host wants entries appended. Accepted by a leader only; the output says at which index, or that it was
-/// refused.
-/// </summary>
-/// <remarks>The driver may keep one instance and refill it.</remarks>
+/// <summary>Asks the leader to append entries. <see cref="RaftOutput.Proposal"/> says whether it did.</summary>
+/// <remarks>The driver may reuse one instance.</remarks>
 public sealed class Propose : RaftInput
 {
     /// <summary>Gets or sets the headers of the proposed entries, in order; their terms are ignored.</summary>
     public ReadOnlyMemory<EntryHeader> Entries { get; set; }
 }
 
-/// <summary>Everything to persist up to an output's PersistSequence is durable on this node's disk.</summary>
-/// <param name="sequence">The sequence, never lower than one given before.</param>
+/// <summary>Tells the core that all output up to a <see cref="RaftOutput.PersistSequence"/> is durable.</summary>
+/// <param name="sequence">The sequence. It must not decrease.</param>
 public sealed class Persisted(long sequence) : RaftInput
 {
     /// <summary>Gets the sequence.</summary>
@@ -73,19 +71,19 @@ internal sealed class PeerDisconnected(NodeId peer) : RaftInput
     public bool HasClosed { get; init; }
 }
 
-/// <summary>A linearizable read wants its read index; one may stand for many reads of the driver.</summary>
-/// <param name="readId">The driver's number for it, rising.</param>
+/// <summary>Asks for the index of a linearizable read. One request may serve many waiting reads.</summary>
+/// <param name="readId">The driver's id for the request. It must increase.</param>
 public sealed class ReadRequested(long readId) : RaftInput
 {
-    /// <summary>Gets the number.</summary>
+    /// <summary>Gets the driver's id for the request.</summary>
     public long ReadId { get; } = readId;
 }
 
-/// <summary>The host wants another node to lead (thesis §3.10). Ignored by a node that doesn't lead.</summary>
-/// <param name="target">The node; none picks the most up-to-date voter.</param>
+/// <summary>Asks the leader to hand its leadership over (Raft thesis §3.10). Other nodes ignore it.</summary>
+/// <param name="target">The new leader; <see cref="NodeId.None"/> for the most up-to-date voter.</param>
 public sealed class TransferLeadership(NodeId target) : RaftInput
 {
-    /// <summary>Gets the node.</summary>
+    /// <summary>Gets the new leader.</summary>
     public NodeId Target { get; } = target;
 }
 
@@ -111,32 +109,31 @@ internal sealed class Stalled(TimeSpan duration) : RaftInput
     public TimeSpan Duration { get; } = duration;
 }
 
-/// <summary>The host wants the group to have other members (thesis §4.3). Accepted by a leader only; the output says
-/// how it fared.</summary>
-/// <remarks>
-/// Learners come and go at once. Other voters are a change in two steps, of which the leader makes the second by
-/// itself. A new voter must be a learner before, and have caught up.
-/// </remarks>
-/// <param name="members">All members from then on; at least one votes.</param>
+/// <summary>Asks the leader to change the members (Raft thesis §4.3). <see cref="RaftOutput.Proposal"/> says whether it
+/// did.</summary>
+/// <remarks>A change of learners takes one entry. A change of voters uses joint consensus, which the leader completes
+/// by itself. A new voter must first catch up as a learner.</remarks>
+/// <param name="members">All members after the change, with at least one voter.</param>
 public sealed class ChangeMembership(Membership members) : RaftInput
 {
     /// <summary>Gets the members.</summary>
     public Membership Members { get; } = members;
 }
 
-/// <summary>The state machine was replaced by a leader's snapshot, durably.</summary>
-/// <param name="id">The last entry that it holds; of a committed one.</param>
-/// <param name="membership">Who belonged to the group there.</param>
+/// <summary>Tells the core that a leader's snapshot has durably replaced the state machine.</summary>
+/// <param name="id">The last entry that the snapshot includes. It must be committed.</param>
+/// <param name="membership">The members at that entry.</param>
 public sealed class SnapshotInstalled(LogId id, Membership membership) : RaftInput
 {
-    /// <summary>Gets the last entry that it holds.</summary>
+    /// <summary>Gets the last entry that the snapshot includes.</summary>
     public LogId Id { get; } = id;
 
-    /// <summary>Gets who belonged to the group there.</summary>
+    /// <summary>Gets the members at that entry.</summary>
     public Membership Membership { get; } = membership;
 }
 
-/// <summary>The transfer of a snapshot that the core had wanted is over, whether the follower has it or not.</summary>
+/// <summary>Tells the core that a transfer from <see cref="RaftOutput.SnapshotsWanted"/> has ended, with or without
+/// success.</summary>
 /// <param name="peer">The follower.</param>
 public sealed class SnapshotEnded(NodeId peer) : RaftInput
 {

@@ -3,29 +3,26 @@ using Replication.Raft.Quorums;
 
 namespace Replication.Raft;
 
-/// <summary>Who belongs to a group: one configuration, or two while a change is under way (thesis §4.3 joint
-/// consensus).</summary>
-/// <remarks>Immutable; equal if members and lease duration are. A node uses the latest one in its log, committed or
-/// not.</remarks>
+/// <summary>The members of a group. During a change of voters it has two configurations (Raft thesis §4.3).
+/// Immutable.</summary>
+/// <remarks>A node uses the latest membership in its log, committed or not.</remarks>
 public sealed class Membership : IEquatable<Membership>
 {
-    /// <summary>How many members a configuration has at most.</summary>
+    /// <summary>The most members in a configuration.</summary>
     public const int MembersMax = 64;
 
-    /// <summary>How long the name of a region is at most.</summary>
+    /// <summary>The most characters in the name of a region.</summary>
     public const int RegionCharsMax = 128;
 
     private readonly RaftMember[] _members;
     private readonly RaftMember[] _outgoing;
 
     /// <summary>Creates a membership.</summary>
-    /// <param name="members">The members, in any order; none for a node that waits to be taken in.</param>
-    /// <param name="outgoing">While a change is under way: the members before it.</param>
-    /// <param name="leaseDuration">How long each voter keeps to its leader; see <see cref="LeaseDuration"/>.</param>
-    /// <exception cref="ArgumentException">A node is named twice, an id or a priority is out of bounds, there are more
-    /// than <see cref="MembersMax"/> members, members without a voter that holds the data, witnesses that are a
-    /// majority of the votes or that hold the data in the other configuration, or the duration is negative or more than
-    /// a day.</exception>
+    /// <param name="members">The members, in any order; empty for a node that waits to be added.</param>
+    /// <param name="outgoing">During a change, the members before it.</param>
+    /// <param name="leaseDuration">See <see cref="LeaseDuration"/>. From zero to one day.</param>
+    /// <exception cref="ArgumentException">A node occurs twice, a value is out of range, no voter holds data, witnesses
+    /// have a majority of the votes, or a witness holds data in the other configuration.</exception>
     public Membership(
         IEnumerable<RaftMember> members, IEnumerable<RaftMember>? outgoing = null, TimeSpan leaseDuration = default)
     {
@@ -44,13 +41,13 @@ public sealed class Membership : IEquatable<Membership>
         LeaseDuration = leaseDuration;
     }
 
-    /// <summary>Gets the membership of a node that no leader has taken in yet.</summary>
+    /// <summary>Gets the empty membership of a node that has not been added yet.</summary>
     public static Membership None { get; } = new([]);
 
-    /// <summary>Gets the members, in order of node id; while a change is under way those that it leads to.</summary>
+    /// <summary>Gets the members in order of node id. During a change, these are the new members.</summary>
     public IReadOnlyList<RaftMember> Members => _members;
 
-    /// <summary>Gets the members before the change that is under way, in order of node id; empty if none is.</summary>
+    /// <summary>Gets the members before the current change, in order of node id; empty if there is no change.</summary>
     public IReadOnlyList<RaftMember> Outgoing => _outgoing;
 
     /// <summary>Gets whether a change is under way: elections and commits then need a majority of both
@@ -62,7 +59,7 @@ public sealed class Membership : IEquatable<Membership>
     /// <value>The default value is zero: no leases.</value>
     public TimeSpan LeaseDuration { get; }
 
-    /// <summary>Gets the membership that ends the change under way.</summary>
+    /// <summary>Gets the membership that completes the current change: <see cref="Members"/> alone.</summary>
     public Membership Leave() => new(_members, leaseDuration: LeaseDuration);
 
     /// <summary>Gets these members with another <see cref="LeaseDuration"/>.</summary>

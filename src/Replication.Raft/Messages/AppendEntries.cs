@@ -3,13 +3,10 @@ using Replication.Raft.Primitives;
 
 namespace Replication.Raft;
 
-/// <summary>A leader replicates entries (paper fig. 2). Payloads travel beside it, carried by the driver.</summary>
-/// <remarks>
-/// The core that sends names a range only: <see cref="FirstIndex"/> = PrevLogId.Index + 1 to <see cref="LastIndex"/>;
-/// an empty range (LastIndex = PrevLogId.Index) is a probe. The driver fills <see cref="Entries"/> from its log
-/// (<see cref="OutgoingMessage.WithEntries"/>). It may send fewer than named if <see cref="MayShorten"/> is set, and
-/// then says so (EntriesSent).
-/// </remarks>
+/// <summary>Replicates entries from the leader (Raft paper, figure 2). The driver carries their payloads.</summary>
+/// <remarks>The core names only the range from <see cref="FirstIndex"/> to <see cref="LastIndex"/>, which is empty for
+/// a probe. The driver adds the headers with <see cref="OutgoingMessage.WithEntries"/>. If <see cref="MayShorten"/> is
+/// set, it may send fewer, and then passes <see cref="EntriesSent"/> to the core.</remarks>
 public sealed record AppendEntries : RaftMessage
 {
     /// <summary>Gets the identity of the entry before the first one sent.</summary>
@@ -21,28 +18,25 @@ public sealed record AppendEntries : RaftMessage
     /// <summary>Gets the leader's commit index.</summary>
     public required LogIndex CommitIndex { get; init; }
 
-    /// <summary>
-    /// Gets the lowest durable MatchIndex of all members as the leader knows it: nobody needs entries at or below it.
-    /// </summary>
+    /// <summary>Gets the index up to which every member has durably stored the log, as far as the leader
+    /// knows.</summary>
     public LogIndex CompactionFloor { get; init; }
 
-    /// <summary>
-    /// Gets whether the core doesn't know the sizes of these entries, so that the driver cuts at its byte budget.
-    /// </summary>
+    /// <summary>Gets whether the driver may send fewer entries to stay within its byte limit, because the core does not
+    /// know their sizes.</summary>
     public bool MayShorten { get; init; }
 
-    /// <summary>Gets whether the receiver is a witness: the driver withholds the bytes of commands
-    /// (<see cref="EntryKind.CommandWithheld"/>).</summary>
-    /// <remarks>It says so to the driver of the sender alone, and doesn't travel.</remarks>
+    /// <summary>Gets whether the receiver is a witness, which gets commands as
+    /// <see cref="EntryKind.CommandWithheld"/>.</summary>
+    /// <remarks>Only the sender's driver reads it. Do not serialize it.</remarks>
     public bool IsForWitness { get; init; }
 
-    /// <summary>Gets, for a witness that lacks what is compacted at the leader, who belonged to the group at
-    /// <see cref="PrevLogId"/>, which is committed: its log begins anew behind it. Null in every other
-    /// message.</summary>
-    /// <remarks>It has no state that a snapshot would have to bring (thesis §5.1).</remarks>
+    /// <summary>Gets the members at <see cref="PrevLogId"/> if the receiver is a witness that is behind the compacted
+    /// log; otherwise null.</summary>
+    /// <remarks>A witness needs no snapshot. It restarts its log after that entry.</remarks>
     public Membership? Base { get; init; }
 
-    /// <summary>Gets the headers of the entries, filled by the driver; empty as the core makes it.</summary>
+    /// <summary>Gets the headers of the entries. The driver fills them in.</summary>
     public ReadOnlyMemory<EntryHeader> Entries { get; init; }
 
     /// <summary>Gets the index of the first entry of the range.</summary>
@@ -64,9 +58,7 @@ public sealed record AppendEntriesReply : RaftMessage
     /// <summary>Gets, on refusal, the PrevLogId.Index that was refused.</summary>
     public LogIndex RejectedIndex { get; init; }
 
-    /// <summary>
-    /// Gets, on refusal, where the follower's log may match: the largest index whose term is at most the refused
-    /// one's (fast back-off, thesis §3.5).
-    /// </summary>
+    /// <summary>Gets, on refusal, the last entry at which the follower's log may match the leader's (Raft thesis
+    /// §3.5).</summary>
     public LogId Hint { get; init; }
 }

@@ -9,13 +9,11 @@ namespace Replication.Raft;
 /// <remarks>Thesis §3.4 (heartbeats) and §6.4 (the round that confirms leadership).</remarks>
 public sealed record Heartbeat : RaftMessage
 {
-    /// <summary>The round of a heartbeat that only tells the commit index: a follower of its term doesn't answer
-    /// it.</summary>
+    /// <summary>The round of a heartbeat that only carries the commit index. A follower in the same term does not reply
+    /// to it.</summary>
     public const long NoRound = 0;
 
-    /// <summary>
-    /// Gets the commit index cut to what this follower is known to hold: min(CommitIndex, MatchIndex).
-    /// </summary>
+    /// <summary>Gets the leader's commit index, limited to what this follower is known to have.</summary>
     public required LogIndex CommitIndex { get; init; }
 
     /// <summary>Gets the number of the confirmation round, from 1 and rising within a term, or

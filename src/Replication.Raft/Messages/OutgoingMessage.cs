@@ -3,10 +3,9 @@ using Replication.Raft.Primitives;
 
 namespace Replication.Raft;
 
-/// <summary>A message in the output of a step. It is a value, so that a step of the steady state allocates nothing;
-/// the driver makes the <see cref="RaftMessage"/> of it, once, with the entries that it names.</summary>
-/// <remarks>Immutable: it may be kept beyond the next step, and given to other threads. Only the core makes
-/// them.</remarks>
+/// <summary>A message that the core wants sent. The driver converts it once, with <see cref="ToMessage"/> or
+/// <see cref="WithEntries"/>.</summary>
+/// <remarks>Immutable, so it may be kept after the next step and passed to other threads.</remarks>
 public readonly struct OutgoingMessage
 {
     private readonly OutgoingKind _kind;
@@ -60,9 +59,9 @@ public readonly struct OutgoingMessage
 
     internal LogIndex Index { get; init; }
 
-    /// <summary>Makes the message.</summary>
-    /// <returns>The message; an <see cref="AppendEntries"/> names its range, and has no entries yet.</returns>
-    /// <exception cref="InvalidOperationException">It is the default value, which no core puts out.</exception>
+    /// <summary>Creates the message.</summary>
+    /// <returns>The message. An <see cref="AppendEntries"/> has its range, but no entries.</returns>
+    /// <exception cref="InvalidOperationException">This is the default value.</exception>
     public RaftMessage ToMessage() => _kind switch
     {
         OutgoingKind.AppendEntries => Append(LastIndex, default),
@@ -82,10 +81,10 @@ public readonly struct OutgoingMessage
         _ => _made ?? throw new InvalidOperationException("This is no message of a core, but a default value."),
     };
 
-    /// <summary>Makes the message of one that <see cref="NamesEntries"/>.</summary>
-    /// <param name="entries">The headers from <see cref="FirstIndex"/> on: all that it names or, if it
-    /// <see cref="MayShorten"/>, at least one. Not changed afterwards.</param>
-    /// <returns>The message, which ends with the last of them.</returns>
+    /// <summary>Creates the message if <see cref="NamesEntries"/> is true.</summary>
+    /// <param name="entries">The headers from <see cref="FirstIndex"/> to <see cref="LastIndex"/>, or at least the
+    /// first if <see cref="MayShorten"/> is set. They are not copied, and must not change.</param>
+    /// <returns>The message, whose range ends with the last header.</returns>
     /// <exception cref="ArgumentException">It names no entries, or they are too many or too few.</exception>
     public AppendEntries WithEntries(ReadOnlyMemory<EntryHeader> entries)
     {

@@ -15,6 +15,7 @@ public abstract record RaftMessage
     /// <summary>Gets the receiver.</summary>
     public required NodeId To { get; init; }
 
-    /// <summary>Gets the sender's term; for a pre-vote request the term that it would stand in.</summary>
+    /// <summary>Gets the sender's term. In a pre-vote request, it is the term in which the sender would
+    /// campaign.</summary>
     public required Term Term { get; init; }
 }

@@ -8,10 +8,7 @@ public sealed record ReadIndexRequest : RaftMessage
     /// <summary>The id that no read has. It marks <see cref="Roles.CommitNotices"/> and requests for them.</summary>
     internal const long NoRead = 0;
 
-    /// <summary>
-    /// Gets the follower's number for the read: made by its core, not the driver's, and not used again after a
-    /// restart.
-    /// </summary>
+    /// <summary>Gets the id that the follower's core gave the read. It is not reused after a restart.</summary>
     public required long ReadId { get; init; }
 }
 

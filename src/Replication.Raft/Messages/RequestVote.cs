@@ -20,7 +20,7 @@ public sealed record RequestVote : RaftMessage
     public bool IsLeadershipTransfer { get; init; }
 }
 
-/// <summary>The answer to <see cref="RequestVote"/>.</summary>
+/// <summary>The reply to <see cref="RequestVote"/>.</summary>
 public sealed record RequestVoteReply : RaftMessage
 {
     /// <summary>Gets whether the vote was given.</summary>

@@ -1,4 +1,4 @@
 namespace Replication.Raft;
 
-/// <summary>A leader asks a caught-up follower to stand for election at once (thesis §3.10).</summary>
+/// <summary>Asks a follower that has caught up to start an election immediately (Raft thesis §3.10).</summary>
 public sealed record TimeoutNow : RaftMessage;

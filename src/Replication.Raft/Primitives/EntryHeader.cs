@@ -2,8 +2,8 @@ using Replication.Raft.Members;
 
 namespace Replication.Raft.Primitives;
 
-/// <summary>What the core knows of an entry: everything but its payload.</summary>
-/// <param name="Term">The term in which a leader made it.</param>
+/// <summary>An entry without its payload.</summary>
+/// <param name="Term">The term in which a leader appended it.</param>
 /// <param name="Kind">What it holds.</param>
 /// <param name="SizeBytes">Size of its payload in bytes, at least 0.</param>
 /// <param name="Membership">What an entry of kind <see cref="EntryKind.Membership"/> holds; null for others.</param>

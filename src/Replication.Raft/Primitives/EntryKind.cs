@@ -3,18 +3,16 @@ namespace Replication.Raft.Primitives;
 /// <summary>What an entry of the log holds. The numbers are part of the disk and wire formats.</summary>
 public enum EntryKind : byte
 {
-    /// <summary>
-    /// Nothing: the first entry of each new leader, by which it commits what came before (thesis §6.4); and
-    /// that by which a leader whose disk hangs tries those of the others.
-    /// </summary>
+    /// <summary>An entry without a payload. A new leader appends one to commit earlier entries (Raft thesis
+    /// §6.4).</summary>
     NoOp = 1,
 
     /// <summary>A command for the state machine.</summary>
     Command = 2,
 
-    /// <summary>Who belongs to the group from here on (thesis §4.1).</summary>
+    /// <summary>The members of the group from this entry on (Raft thesis §4.1).</summary>
     Membership = 3,
 
-    /// <summary>A command as a witness has it: without its bytes.</summary>
+    /// <summary>A command without its payload, as a witness stores it.</summary>
     CommandWithheld = 4,
 }

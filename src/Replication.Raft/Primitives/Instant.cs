@@ -2,11 +2,11 @@ using System.Globalization;
 
 namespace Replication.Raft.Primitives;
 
-/// <summary>A moment on a monotonic clock whose origin means nothing: only differences count.</summary>
+/// <summary>A reading of a monotonic clock. Its origin is arbitrary, so only differences have a meaning.</summary>
 /// <param name="Nanoseconds">Nanoseconds since the origin, at least 0.</param>
 public readonly record struct Instant(long Nanoseconds) : IComparable<Instant>
 {
-    /// <summary>Gets the moment that never comes.</summary>
+    /// <summary>Gets an instant that is later than all others.</summary>
     public static Instant Never => new(long.MaxValue);
 
     /// <summary>Orders by time.</summary>

@@ -2,9 +2,8 @@ using System.Globalization;
 
 namespace Replication;
 
-/// <summary>
-/// Position of an entry in a group's log; the first entry is at 1 (paper §5.3). 0 is the empty position before it.
-/// </summary>
+/// <summary>The position of an entry in a group's Raft log, from 1. Zero is the position before the first
+/// entry.</summary>
 /// <param name="Value">The number, at least 0.</param>
 public readonly record struct LogIndex(long Value) : IComparable<LogIndex>
 {

@@ -3,8 +3,8 @@ using System.Globalization;
 
 namespace Replication.Raft.Primitives;
 
-/// <summary>Identity of a node, unique in its cluster for ever. Positive; the default value means "none".</summary>
-/// <param name="Value">The number, at least 1; 0 means "none".</param>
+/// <summary>Identifies a node within its cluster. An id is never reused.</summary>
+/// <param name="Value">The number, from 1. The default, 0, is <see cref="None"/>.</param>
 [TypeConverter(typeof(Converter))]
 public readonly record struct NodeId(int Value) : IComparable<NodeId>
 {

@@ -1,6 +1,6 @@
 namespace Replication.Raft.Primitives;
 
-/// <summary>What a node is in a group (paper fig. 4).</summary>
+/// <summary>The role of a node in a group (Raft paper, figure 4).</summary>
 public enum RaftRole
 {
     /// <summary>Answers requests of leaders and candidates.</summary>
@@ -9,7 +9,7 @@ public enum RaftRole
     /// <summary>Asks whether it could win an election, without raising its term (thesis §9.6).</summary>
     PreCandidate,
 
-    /// <summary>Stands for election.</summary>
+    /// <summary>Asks for votes in an election.</summary>
     Candidate,
 
     /// <summary>Handles all proposals of its term.</summary>

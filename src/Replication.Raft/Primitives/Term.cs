@@ -2,9 +2,8 @@ using System.Globalization;
 
 namespace Replication;
 
-/// <summary>
-/// A leadership period; terms rise and act as Raft's logical clock (paper §5.1). 0 is before the first election.
-/// </summary>
+/// <summary>The number of a Raft election period, which has at most one leader. Zero is the term before the first
+/// election.</summary>
 /// <param name="Value">The number, at least 0.</param>
 public readonly record struct Term(long Value) : IComparable<Term>
 {

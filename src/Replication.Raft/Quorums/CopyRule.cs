@@ -6,26 +6,21 @@ using Replication.Raft.Primitives;
 
 namespace Replication;
 
-/// <summary>Where an entry must be durable besides on a majority of the voters: to be committed, or to be
-/// acknowledged.</summary>
-/// <remarks>
-/// The majority is always needed, so that any two quorums share a node whatever stands here (paper §5.2; Flexible Paxos
-/// gives it up, and has to weigh each rule against each election). Only nodes that hold the data count: voters and,
-/// for regions, learners too. Immutable; equal if they ask for the same.
-/// </remarks>
+/// <summary>The copies that an entry needs in addition to a majority of the voters. Immutable.</summary>
+/// <remarks>Only members that hold data count. Learners count toward regions, but not toward
+/// <see cref="DataCopiesMin"/>.</remarks>
 [TypeConverter(typeof(Converter))]
 public sealed class CopyRule : IEquatable<CopyRule>
 {
     private readonly string[] _regions;
 
     /// <summary>Creates a rule.</summary>
-    /// <param name="dataCopiesMin">On how many voters with the data it must be, at least 1: that much the majority
-    /// implies, for witnesses are never one.</param>
-    /// <param name="regionsMin">In how many regions it must be, at least 1; members without one share a nameless
+    /// <param name="dataCopiesMin">How many voters with data must have the entry. A majority always includes
     /// one.</param>
-    /// <param name="regions">The regions in each of which it must be; none if null.</param>
+    /// <param name="regionsMin">How many regions must have it. Members without a region count as one region.</param>
+    /// <param name="regions">The regions that must each have it; null for none.</param>
     /// <exception cref="ArgumentException">A number is below 1 or above <see cref="Membership.MembersMax"/>, or a name
-    /// is null, too long or given twice.</exception>
+    /// is null, too long or repeated.</exception>
     public CopyRule(int dataCopiesMin = 1, int regionsMin = 1, IEnumerable<string>? regions = null)
     {
         ThrowIfNoCount(dataCopiesMin, nameof(dataCopiesMin));
@@ -43,16 +38,16 @@ public sealed class CopyRule : IEquatable<CopyRule>
         }
     }
 
-    /// <summary>Gets the rule that asks for the majority alone.</summary>
+    /// <summary>Gets the rule that requires only a majority.</summary>
     public static CopyRule Majority { get; } = new();
 
-    /// <summary>Gets on how many voters with the data it must be.</summary>
+    /// <summary>Gets how many voters with data must have the entry.</summary>
     public int DataCopiesMin { get; }
 
-    /// <summary>Gets in how many regions it must be.</summary>
+    /// <summary>Gets how many regions must have the entry.</summary>
     public int RegionsMin { get; }
 
-    /// <summary>Gets the regions in each of which it must be, in ordinal order.</summary>
+    /// <summary>Gets the regions that must each have the entry, in ordinal order.</summary>
     public IReadOnlyList<string> Regions => _regions;
 
     /// <summary>Parses a rule, such as <c>copies=2, regions=2, region=east</c> or <c>majority</c>.</summary>
@@ -93,9 +88,9 @@ public sealed class CopyRule : IEquatable<CopyRule>
         }
     }
 
-    /// <summary>Gets what keeps members from ever fulfilling this rule.</summary>
+    /// <summary>Tells why some members can never satisfy this rule.</summary>
     /// <param name="members">One configuration of a group.</param>
-    /// <returns>A part of a sentence; null if they can.</returns>
+    /// <returns>A phrase for an error message; null if they can.</returns>
     public string? Obstacle(IReadOnlyList<RaftMember> members)
     {
         ArgumentNullException.ThrowIfNull(members);

@@ -11,8 +11,8 @@ using Replication.Testing.Histories;
 
 namespace Replication.Testing.Checkers;
 
-/// <summary>The checks that a tool offers, by name of their model.</summary>
-/// <remarks>Not safe for changes while another thread checks.</remarks>
+/// <summary>Selects a checker by the name of its model, as a command-line tool needs.</summary>
+/// <remarks>Do not call <see cref="Add"/> while another thread checks.</remarks>
 public sealed class HistoryChecks
 {
     private readonly SortedDictionary<string, Func<History, HistoryCheckOptions, Verdict>> _checks =
@@ -50,8 +50,8 @@ public sealed class HistoryChecks
 
     /// <summary>Adds a model.</summary>
     /// <param name="model">Its name, such as "cas-register".</param>
-    /// <param name="check">Judges a history by it.</param>
-    /// <exception cref="ArgumentException">There is one of this name.</exception>
+    /// <param name="check">Checks a history.</param>
+    /// <exception cref="ArgumentException">The name is taken.</exception>
     public void Add(string model, Func<History, HistoryCheckOptions, Verdict> check)
     {
         ArgumentException.ThrowIfNullOrEmpty(model);
@@ -59,10 +59,10 @@ public sealed class HistoryChecks
         _checks.Add(model, check);
     }
 
-    /// <summary>Judges a history.</summary>
+    /// <summary>Checks a history against a model.</summary>
     /// <param name="history">The history.</param>
     /// <param name="model">The name of the model.</param>
-    /// <param name="options">How; null for the defaults.</param>
+    /// <param name="options">The options; null for the defaults.</param>
     /// <returns>The verdict.</returns>
     /// <exception cref="ArgumentException">There is no such model, or it has no such consistency.</exception>
     public Verdict Check(History history, string model, HistoryCheckOptions? options = null)
@@ -75,15 +75,15 @@ public sealed class HistoryChecks
                 $"There is no model \"{model}\". Use one of: {string.Join(", ", Models)}.", nameof(model));
     }
 
-    /// <summary>Judges a file of JSON lines as a console tool does.</summary>
+    /// <summary>Checks a file of JSON Lines, and prints the verdict.</summary>
     /// <param name="path">The file; see <see cref="HistoryReader"/>.</param>
     /// <param name="model">The name of the model.</param>
     /// <param name="initial">JSON of the initial value, or a bare word; null for the model's own.</param>
     /// <param name="consistency">The name of the consistency model; null for the strongest.</param>
-    /// <param name="output">Takes the verdict: first <c>valid: true</c>, <c>valid: false</c> or
-    /// <c>valid: unknown</c>, then the reason.</param>
-    /// <returns>The exit code: 0 for valid, 1 for invalid, 2 for unknown, which includes a file that can't be read
-    /// and a model that there isn't.</returns>
+    /// <param name="output">Receives <c>valid: true</c>, <c>valid: false</c> or <c>valid: unknown</c>, and then the
+    /// reason.</param>
+    /// <returns>The exit code: 0 for valid, 1 for invalid, and 2 for unknown, an unreadable file or an unknown
+    /// model.</returns>
     public int CheckFile(string path, string model, string? initial, string? consistency, TextWriter output)
     {
         ArgumentNullException.ThrowIfNull(output);

@@ -1,14 +1,14 @@
 namespace Replication.Testing.Checkers;
 
-/// <summary>What a checker found. Three answers, never two: what was not decided is not valid.</summary>
+/// <summary>The result of a check.</summary>
 public enum Validity
 {
-    /// <summary>Not decided: a cap was reached, or the history shows too little.</summary>
+    /// <summary>The checker reached a limit, or the history exercises too little.</summary>
     Unknown,
 
-    /// <summary>The history keeps the property.</summary>
+    /// <summary>The history satisfies the property.</summary>
     Valid,
 
-    /// <summary>The history breaks the property.</summary>
+    /// <summary>The history violates the property.</summary>
     Invalid,
 }

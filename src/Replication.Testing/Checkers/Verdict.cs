@@ -14,8 +14,7 @@ public sealed record Verdict
     /// <summary>Gets what was found.</summary>
     public Validity Validity { get; }
 
-    /// <summary>Gets why, for people to read: what was checked, the proof of a violation, or what was not
-    /// decided.</summary>
+    /// <summary>Gets what was checked, the counterexample, or why the result is unknown.</summary>
     /// <value>One or more lines, without a line feed at the end.</value>
     public string Reason { get; }
 
@@ -34,9 +33,10 @@ public sealed record Verdict
     /// <returns>The verdict.</returns>
     public static Verdict Unknown(string reason) => new(Validity.Unknown, reason);
 
-    /// <summary>Joins verdicts on one history: invalid if one is, else unknown if one is or there is none.</summary>
+    /// <summary>Combines verdicts: invalid if any is invalid, otherwise unknown if any is unknown or there are
+    /// none.</summary>
     /// <param name="verdicts">The verdicts.</param>
-    /// <returns>The verdict with the reasons of those that decided it, one below the other.</returns>
+    /// <returns>The verdict, with the reasons of those that decided it.</returns>
     public static Verdict All(params IReadOnlyList<Verdict> verdicts)
     {
         ArgumentNullException.ThrowIfNull(verdicts);

@@ -1,6 +1,6 @@
 namespace Replication.Testing.Conformance;
 
-/// <summary>One promise of a seam, tried on an implementation.</summary>
+/// <summary>A test of one rule in an interface's contract.</summary>
 public sealed class ConformanceCase
 {
     private readonly Func<Task> _run;
@@ -11,12 +11,11 @@ public sealed class ConformanceCase
         _run = run;
     }
 
-    /// <summary>Gets the promise, as a sentence; unlike that of any other case of its suite.</summary>
+    /// <summary>Gets the rule as a sentence. It is unique within the suite.</summary>
     public string Name { get; }
 
-    /// <summary>Tries it. Each run starts anew.</summary>
-    /// <returns>Completes when the promise was kept.</returns>
-    /// <exception cref="ConformanceException">It was not; the message begins with <see cref="Name"/>.</exception>
+    /// <summary>Runs the test with fresh state.</summary>
+    /// <exception cref="ConformanceException">The test failed. The message begins with <see cref="Name"/>.</exception>
     public async Task RunAsync()
     {
         try

@@ -1,6 +1,6 @@
 namespace Replication.Testing.Conformance;
 
-/// <summary>An implementation does not do what its seam promises.</summary>
+/// <summary>An implementation violates the contract of its interface.</summary>
 public sealed class ConformanceException : Exception
 {
     /// <summary>Initializes a new instance of the <see cref="ConformanceException"/> class.</summary>

@@ -1,8 +1,8 @@
 namespace Replication.Testing.Conformance;
 
-/// <summary>What a seam promises, as cases that any test framework can run on any implementation.</summary>
-/// <remarks>Cases share nothing: they may run in any order and at the same time, if the implementation lets
-/// them.</remarks>
+/// <summary>Tests of an interface's contract, for any implementation and any test framework.</summary>
+/// <remarks>The cases share no state, so they can run in any order, and concurrently if the implementation allows
+/// it.</remarks>
 public abstract class ConformanceSuite
 {
     private readonly List<ConformanceCase> _cases = [];
@@ -14,18 +14,16 @@ public abstract class ConformanceSuite
     /// <summary>Gets the cases, in a fixed order.</summary>
     public IReadOnlyList<ConformanceCase> Cases => _cases;
 
-    /// <summary>Runs the case of a name: for runners that carry names only.</summary>
+    /// <summary>Runs the case with a name.</summary>
     /// <param name="name">Its <see cref="ConformanceCase.Name"/>.</param>
-    /// <returns>Completes when the promise was kept.</returns>
-    /// <exception cref="ArgumentException">There is no case of that name.</exception>
-    /// <exception cref="ConformanceException">The promise was broken.</exception>
+    /// <exception cref="ArgumentException">There is no such case.</exception>
+    /// <exception cref="ConformanceException">The case failed.</exception>
     public Task RunAsync(string name) =>
         (_cases.Find(candidate => candidate.Name == name)
             ?? throw new ArgumentException($"The suite has no case \"{name}\".", nameof(name))).RunAsync();
 
-    /// <summary>Runs all cases, one after the other, up to the first that fails.</summary>
-    /// <returns>Completes when all promises were kept.</returns>
-    /// <exception cref="ConformanceException">A promise was broken.</exception>
+    /// <summary>Runs all cases in order, and stops at the first failure.</summary>
+    /// <exception cref="ConformanceException">A case failed.</exception>
     public async Task RunAllAsync()
     {
         foreach (ConformanceCase each in _cases)

@@ -2,7 +2,7 @@ using Replication.Raft.Determinism;
 
 namespace Replication.Testing.Simulation;
 
-/// <summary>What can be wrong with a disk. Each says what counts as a hit: that the fault had an effect.</summary>
+/// <summary>A fault of a <see cref="SimulatedDisk"/>. A hit is an occurrence that had an effect.</summary>
 public enum DiskFault
 {
     /// <summary>
@@ -16,14 +16,11 @@ public enum DiskFault
     /// </summary>
     SyncErrorReverts,
 
-    /// <summary>
-    /// A sync succeeds and makes nothing durable. A hit is a power loss that takes what it had confirmed.
-    /// </summary>
+    /// <summary>A sync succeeds but makes nothing durable. A hit is a power loss that loses such data.</summary>
     LyingFlush,
 
-    /// <summary>
-    /// A sync confirms a sector that never reaches its place. A hit is such a sector; it shows once the cache is gone.
-    /// </summary>
+    /// <summary>A sync succeeds, but one sector never reaches the medium. A hit is such a sector. Reads show the loss
+    /// once the cache is dropped.</summary>
     LostWrite,
 
     /// <summary>
@@ -52,12 +49,12 @@ public enum DiskFault
     /// <summary>A power loss. A hit is a sector, length or name that was lost or torn by it.</summary>
     PowerLoss,
 
-    /// <summary>The disk's content was replaced, by nothing or by an older one. A hit is a replacement.</summary>
+    /// <summary>The disk's content is replaced by an empty or older image. A hit is a replacement.</summary>
     Replacement,
 }
 
-/// <summary>Which faults strike at a disk, and how often each did.</summary>
-/// <remarks>Faults strike by rate, drawn from the disk's stream, or at the next chance, if armed.</remarks>
+/// <summary>Injects the faults of a <see cref="SimulatedDisk"/>, and counts their hits.</summary>
+/// <remarks>A fault occurs at a rate, decided by the disk's seed, or once after <see cref="Arm"/>.</remarks>
 public sealed class DiskFaults
 {
     private const int Million = 1_000_000;
@@ -71,11 +68,10 @@ public sealed class DiskFaults
     /// <param name="fault">The fault.</param>
     public long HitsOf(DiskFault fault) => _hits[(int)fault];
 
-    /// <summary>Lets a fault strike at a part of the calls that it can strike at.</summary>
-    /// <param name="fault">
-    /// One of a sync, a write or a read. Bit rot, slowness, power losses and replacements are calls of the disk.
-    /// </param>
-    /// <param name="perMillion">In how many of a million calls; from 0 to 1,000,000.</param>
+    /// <summary>Makes a fault occur in a share of the calls to which it applies.</summary>
+    /// <param name="fault">A fault of a sync, write or read. Bit rot, slowness, power loss and replacement have their
+    /// own members on the disk.</param>
+    /// <param name="perMillion">From 0 to 1,000,000.</param>
     public void SetRate(DiskFault fault, int perMillion)
     {
         ArgumentOutOfRangeException.ThrowIfNegative(perMillion);
@@ -85,7 +81,7 @@ public sealed class DiskFaults
         Update();
     }
 
-    /// <summary>Lets a fault strike at the next call that it can strike at, once.</summary>
+    /// <summary>Makes a fault occur once, at the next call to which it applies.</summary>
     /// <param name="fault">As for <see cref="SetRate"/>.</param>
     public void Arm(DiskFault fault)
     {
@@ -102,7 +98,7 @@ public sealed class DiskFaults
         Update();
     }
 
-    /// <summary>Stops all faults that strike by rate or are armed. What they did stays done.</summary>
+    /// <summary>Clears all rates and armed faults. Existing damage remains.</summary>
     public void Clear()
     {
         Array.Clear(_rates);

@@ -2,8 +2,8 @@ using Replication.Raft.Determinism;
 
 namespace Replication.Testing.Simulation;
 
-/// <summary>How long the calls of a disk take: half of the given time for certain, the rest with a long tail.</summary>
-/// <remarks>The tail is exponential, so the given time is the mean.</remarks>
+/// <summary>The mean duration of a disk's calls. Each takes half of it, plus an exponentially distributed
+/// time.</summary>
 /// <param name="Read">A read.</param>
 /// <param name="Write">A write into the cache.</param>
 /// <param name="Sync">A sync of a file or directory.</param>

@@ -11,19 +11,19 @@ public sealed partial class SimulatedDisk
 
     private TimeSpan _latency;
 
-    /// <summary>Gets the faults that strike at calls, and the counters of all of them.</summary>
+    /// <summary>Gets the injected faults and their counters.</summary>
     public DiskFaults Faults { get; } = new();
 
     /// <summary>Gets or sets how long calls take.</summary>
     /// <value>The default value is no time at all.</value>
     public DiskLatency Latency { get; set; }
 
-    /// <summary>Gets or sets how many times longer than that they take: a disk that works, but barely.</summary>
+    /// <summary>Gets or sets a factor by which all calls are slower than <see cref="Latency"/>.</summary>
     /// <value>The default value is 1. At least 1.</value>
     public int SlowFactor { get; set; } = 1;
 
-    /// <summary>Gets how long the calls since the last time this was asked would have taken on a real disk.</summary>
-    /// <returns>The time; the driver of virtual time lets it pass before it does what waits for these calls.</returns>
+    /// <summary>Gets and resets the simulated time that calls have taken.</summary>
+    /// <returns>The time by which the caller should advance its virtual clock.</returns>
     public TimeSpan TakeLatency()
     {
         TimeSpan taken = _latency;
@@ -72,7 +72,7 @@ public sealed partial class SimulatedDisk
     /// <summary>Makes all sectors readable again: what kept them from being read is over.</summary>
     internal void MakeReadable() => _names.Contents().ForEach(content => content.MakeReadable());
 
-    /// <summary>Drops clean pages from the cache, as a system does that runs for long: reads see the medium.</summary>
+    /// <summary>Drops clean pages from the cache, so that reads see the medium.</summary>
     public void DropCache() => _names.Contents().ForEach(content => content.DropCache());
 
     private SimulatedContent? ContentOf(string path)

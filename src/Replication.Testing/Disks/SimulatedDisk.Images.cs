@@ -7,20 +7,18 @@ namespace Replication.Testing.Simulation;
 /// <content>What becomes of the disk as a whole: power losses, clones, comparisons.</content>
 public sealed partial class SimulatedDisk
 {
-    /// <summary>Loses power: what was not synced is lost as <paramref name="loss"/> says, and the process
-    /// ends.</summary>
-    /// <param name="loss">How. What it leaves open is drawn from the disk's stream.</param>
-    /// <remarks>
-    /// With <see cref="DefersDurability"/> the power goes at any moment between the last <see cref="Settle"/> and now.
-    /// </remarks>
+    /// <summary>Simulates a power loss, which also ends the process.</summary>
+    /// <param name="loss">What happens to unsynced changes. The seed decides the details.</param>
+    /// <remarks>With <see cref="DefersDurability"/>, it occurs at a random point after the last
+    /// <see cref="Settle"/>.</remarks>
     public void LosePower(PowerLoss loss)
     {
         long position = DefersDurability ? _settled + _stream.NextBelow(Position - _settled + 1) : Position;
         Faults.Count(DiskFault.PowerLoss, LosePower(position, loss, new RandomChoices(_stream)));
     }
 
-    /// <summary>Ends the process that uses the disk, without a power loss: locks are free, open files are
-    /// dead.</summary>
+    /// <summary>Simulates the end of the process without a power loss. It releases the locks, and invalidates open
+    /// files.</summary>
     public void EndProcess()
     {
         _process++;
@@ -65,11 +63,11 @@ public sealed partial class SimulatedDisk
         return image;
     }
 
-    /// <summary>Gets whether no power loss at this moment, whatever it takes, can take some bytes of a file.</summary>
+    /// <summary>Tells whether some bytes of a file would survive any power loss now.</summary>
     /// <param name="path">The file.</param>
     /// <param name="offset">Where the bytes are.</param>
     /// <param name="expected">What they must be.</param>
-    /// <returns>Whether they are there and safe. Costs no copy: fit for a check at each acknowledgement.</returns>
+    /// <returns>True if they are present and durable. The call copies nothing, so it is cheap.</returns>
     public bool IsDurable(string path, long offset, ReadOnlySpan<byte> expected)
     {
         FilePath.Check(path);

@@ -6,18 +6,13 @@ using Replication.Testing.Disks;
 
 namespace Replication.Testing.Simulation;
 
-/// <summary>
-/// A disk in memory that does to its owner what disks do: it loses power, tears and reorders writes, fails, lies, rots
-/// and stalls, all by a seed.
-/// </summary>
-/// <remarks>
-/// <para>Sectors have 512 bytes. A file's bytes and length become durable by its sync, names by the sync of their
-/// directory; <see cref="LosePower(PowerLoss)"/> decides about the rest.</para>
-/// <para>Virtual time: no call waits. <see cref="TakeLatency"/> says how long the calls so far would have taken. With
-/// <see cref="DefersDurability"/> a sync counts only once <see cref="Settle"/> says that its time has passed, so a
-/// power loss may strike in the middle of a turn.</para>
-/// <para>Single-threaded. Writing and syncing allocate nothing once the file has its pages.</para>
-/// </remarks>
+/// <summary>A disk in memory that can lose power, tear and reorder writes, fail, corrupt data and stall. A seed makes
+/// it deterministic. Not thread-safe.</summary>
+/// <remarks><para>Sectors have 512 bytes. A file's bytes and length become durable when it is synced, and its name when
+/// its directory is. <see cref="LosePower(PowerLoss)"/> decides what remains of the rest.</para>
+/// <para>No call waits. <see cref="TakeLatency"/> returns the time that calls would have taken. With
+/// <see cref="DefersDurability"/>, a sync takes effect only at <see cref="Settle"/>, so a power loss can interrupt
+/// it.</para></remarks>
 public sealed partial class SimulatedDisk : IFileSystem
 {
     private readonly HashSet<string> _locks = new(StringComparer.Ordinal);
@@ -31,7 +26,7 @@ public sealed partial class SimulatedDisk : IFileSystem
     private int _process;
 
     /// <summary>Creates an empty disk.</summary>
-    /// <param name="seed">Decides everything that is left to chance.</param>
+    /// <param name="seed">Decides all random choices.</param>
     public SimulatedDisk(ulong seed)
         : this(seed, WindowsRules.AreDefault)
     {
@@ -49,14 +44,14 @@ public sealed partial class SimulatedDisk : IFileSystem
         _names = names;
     }
 
-    /// <summary>Gets or sets how many bytes the disk holds; less than what is on it is a full disk.</summary>
+    /// <summary>Gets or sets the capacity in bytes. A value below the used space makes the disk full.</summary>
     /// <value>The default value is 1 TiB.</value>
     public long CapacityBytes { get; set; } = 1L << 40;
 
     /// <summary>Gets or sets whether a sync is durable only once <see cref="Settle"/> was called for it.</summary>
     public bool DefersDurability { get; set; }
 
-    /// <summary>Gets the number of the last change or sync; the next has the next number.</summary>
+    /// <summary>Gets the sequence number of the last change or sync.</summary>
     public long Position { get; private set; }
 
     /// <inheritdoc/>
@@ -214,8 +209,8 @@ public sealed partial class SimulatedDisk : IFileSystem
     /// <inheritdoc/>
     public long GetFreeBytes() => Math.Max(0, CapacityBytes - _usedBytes);
 
-    /// <summary>Says that the time of every call up to a position has passed: what it synced is durable.</summary>
-    /// <param name="position">What <see cref="Position"/> was after the call.</param>
+    /// <summary>Makes the syncs up to a position durable. See <see cref="DefersDurability"/>.</summary>
+    /// <param name="position">A value of <see cref="Position"/>.</param>
     public void Settle(long position)
     {
         if (position > _settled)

@@ -4,8 +4,7 @@ using Replication.Storage.Files;
 
 namespace Replication.Testing.Simulation;
 
-/// <summary>A file system that fails where a test tells it to, and keeps a list of the calls that reached it.</summary>
-/// <remarks>Callable from any thread. The error names operation and path, as a real disk's does.</remarks>
+/// <summary>A file system that records its calls, and fails those that a test chooses. Thread-safe.</summary>
 public sealed class FaultyFileSystem : IFileSystem
 {
     private readonly Lock _gate = new();
@@ -34,10 +33,10 @@ public sealed class FaultyFileSystem : IFileSystem
     }
 
     /// <summary>Makes one call fail.</summary>
-    /// <param name="matches">Which calls count.</param>
-    /// <param name="nth">How many of them succeed first.</param>
+    /// <param name="matches">Selects the calls to count.</param>
+    /// <param name="nth">How many of them succeed before the failure.</param>
     /// <param name="error">How it fails.</param>
-    /// <returns>The fault; its <see cref="FileFault.Hit"/> says whether it struck.</returns>
+    /// <returns>The fault. Check its <see cref="FileFault.Hit"/>.</returns>
     public FileFault FailOn(Func<FileCall, bool> matches, int nth, DiskError error)
     {
         ArgumentNullException.ThrowIfNull(matches);

@@ -1,6 +1,6 @@
 namespace Replication.Testing.Simulation;
 
-/// <summary>What is asked of a file system that can fail.</summary>
+/// <summary>An operation that a <see cref="FaultyFileSystem"/> can fail.</summary>
 public enum FileOperation
 {
     /// <summary>Opening or creating a file.</summary>
@@ -41,9 +41,9 @@ public enum DiskError
     NoSpace,
 }
 
-/// <summary>A call that was made.</summary>
-/// <param name="Operation">What was asked.</param>
-/// <param name="Path">Of which file or directory.</param>
+/// <summary>A call to a <see cref="FaultyFileSystem"/>.</summary>
+/// <param name="Operation">The operation.</param>
+/// <param name="Path">The file or directory.</param>
 public readonly record struct FileCall(FileOperation Operation, string Path);
 
 /// <summary>One fault to inject.</summary>
@@ -59,9 +59,7 @@ public sealed class FileFault
     /// <summary>Gets how the call fails.</summary>
     public DiskError Error { get; }
 
-    /// <summary>
-    /// Gets the call that was failed; null as long as none was. A test that injects a fault checks that it was hit.
-    /// </summary>
+    /// <summary>Gets the call that failed; null until one has. A test should assert that it is set.</summary>
     public FileCall? Hit { get; private set; }
 
     internal Func<FileCall, bool> Matches { get; }

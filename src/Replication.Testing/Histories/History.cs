@@ -1,6 +1,6 @@
 namespace Replication.Testing.Checkers;
 
-/// <summary>What happened: the operations of the clients, and what others such as a nemesis noted.</summary>
+/// <summary>The operations of a test's clients, and other events such as injected faults.</summary>
 public sealed class History
 {
     private History(IReadOnlyList<Operation> operations, IReadOnlyList<HistoryEvent> otherEvents)

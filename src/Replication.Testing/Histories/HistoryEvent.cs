@@ -1,17 +1,17 @@
 namespace Replication.Testing.Checkers;
 
-/// <summary>One line of a history: the beginning or the end of an operation, as its client saw it.</summary>
+/// <summary>The invocation or completion of an operation, as its client saw it.</summary>
 public sealed record HistoryEvent
 {
-    /// <summary>Gets the place of the event in the order in which events were observed.</summary>
-    /// <value>Strictly rising in a history; it alone decides what came before what.</value>
+    /// <summary>Gets the event's position in the order of observation.</summary>
+    /// <value>It must strictly increase. Checkers order events by it alone.</value>
     public long Index { get; init; }
 
     /// <summary>Gets what the event says.</summary>
     public required HistoryEventType Type { get; init; }
 
-    /// <summary>Gets who acts: a whole number for a client, a text such as "nemesis" for anybody else.</summary>
-    /// <value>Checkers look at clients only. A client has one operation under way at a time.</value>
+    /// <summary>Gets the actor: an integer for a client, or a string such as "nemesis" for anything else.</summary>
+    /// <value>Checkers consider only clients. A client has one operation in flight at a time.</value>
     public required HistoryValue Process { get; init; }
 
     /// <summary>Gets the name of the operation, such as "read", "write", "cas", "append" or "txn".</summary>

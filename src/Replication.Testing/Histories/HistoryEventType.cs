@@ -1,6 +1,6 @@
 namespace Replication.Testing.Checkers;
 
-/// <summary>What an event says about an operation. Jepsen's four words.</summary>
+/// <summary>The kind of a <see cref="HistoryEvent"/>, as in Jepsen.</summary>
 public enum HistoryEventType
 {
     /// <summary>The client began the operation.</summary>
@@ -12,6 +12,7 @@ public enum HistoryEventType
     /// <summary>The operation took no effect and never will.</summary>
     Fail,
 
-    /// <summary>Nobody knows: it took effect after its invocation, will do so later, or never.</summary>
+    /// <summary>The outcome is unknown. The operation may take effect at any time after its invocation, or
+    /// never.</summary>
     Info,
 }

@@ -4,11 +4,9 @@ using Replication.Testing.Histories;
 
 namespace Replication.Testing.Checkers;
 
-/// <summary>A value in a history: null, a boolean, a whole number, a text or a list of values.</summary>
-/// <remarks>
-/// Compared by content, ordinal. Immutable; the default is <see cref="HistoryValueKind.Null"/>. Fractions and JSON
-/// objects have no place in it: no checker needs them, and equality of fractions depends on how they are printed.
-/// </remarks>
+/// <summary>A value in a history: null, a boolean, an integer, a string or a list. Immutable.</summary>
+/// <remarks>Values are compared by content. The default is <see cref="HistoryValueKind.Null"/>. Fractions and JSON
+/// objects are not supported.</remarks>
 public readonly struct HistoryValue : IEquatable<HistoryValue>
 {
     private static readonly object NumberTag = new();

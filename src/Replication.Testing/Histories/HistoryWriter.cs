@@ -4,8 +4,8 @@ using System.Text.Json;
 
 namespace Replication.Testing.Checkers;
 
-/// <summary>Writes histories as JSON lines that <see cref="HistoryReader"/> reads back equal.</summary>
-/// <remarks>Not safe for several threads at once. Fields that hold nothing are left out, but for the value.</remarks>
+/// <summary>Writes a history as JSON Lines for <see cref="HistoryReader"/>. Not thread-safe.</summary>
+/// <remarks>Empty fields are omitted, except for the value.</remarks>
 public sealed class HistoryWriter : IDisposable
 {
     private const int FlushAtBytes = 1 << 16;
@@ -25,8 +25,8 @@ public sealed class HistoryWriter : IDisposable
             new JsonWriterOptions { Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping, SkipValidation = true });
     }
 
-    /// <summary>Writes one event as a line.</summary>
-    /// <param name="historyEvent">The event; its index must rise from call to call for the reader to take it.</param>
+    /// <summary>Writes an event as one line.</summary>
+    /// <param name="historyEvent">The event. Its index must be higher than the previous one.</param>
     public void Write(HistoryEvent historyEvent)
     {
         ArgumentNullException.ThrowIfNull(historyEvent);
@@ -53,7 +53,7 @@ public sealed class HistoryWriter : IDisposable
         }
     }
 
-    /// <summary>Hands what was written so far to the stream.</summary>
+    /// <summary>Writes the buffered events to the stream.</summary>
     public void Flush()
     {
         _stream.Write(_buffer.WrittenSpan);
@@ -61,7 +61,7 @@ public sealed class HistoryWriter : IDisposable
         _stream.Flush();
     }
 
-    /// <summary>Hands the rest to the stream; the stream stays open.</summary>
+    /// <summary>Flushes, and leaves the stream open.</summary>
     public void Dispose()
     {
         Flush();

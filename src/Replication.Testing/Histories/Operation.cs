@@ -2,7 +2,7 @@ using System.Globalization;
 
 namespace Replication.Testing.Checkers;
 
-/// <summary>What a client asked for and what it learned: an invocation with its completion.</summary>
+/// <summary>An invocation together with its completion.</summary>
 public sealed class Operation
 {
     private readonly HistoryEvent _invocation;

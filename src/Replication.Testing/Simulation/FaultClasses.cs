@@ -1,6 +1,6 @@
 namespace Replication.Testing.Simulation;
 
-/// <summary>Groups of faults that a run has or has not.</summary>
+/// <summary>The classes of faults that a simulation can inject.</summary>
 [Flags]
 public enum FaultClasses
 {
@@ -13,33 +13,33 @@ public enum FaultClasses
     /// <summary>Machines lose power, one or all: what was not synced is lost, kept, reordered or torn.</summary>
     PowerLosses = 2,
 
-    /// <summary>Processes stand still or are slow, or their checkpoints and other background work wait.</summary>
+    /// <summary>Processes pause or slow down, or their checkpoints and other background work are delayed.</summary>
     Pauses = 4,
 
     /// <summary>Wall clocks jump by up to an hour either way, monotonic clocks run fast by up to 0.04 %.</summary>
     Clocks = 8,
 
-    /// <summary>Links are cut: one way, nodes isolated or deaf, halves, rings, bridges, flapping, one node after the
-    /// other; connections break.</summary>
+    /// <summary>Connections break, or the network is partitioned: one way, around single nodes, into halves, rings or
+    /// bridges, or flapping.</summary>
     Partitions = 16,
 
-    /// <summary>Messages are lost, corrupted or late, or links narrow; where messages are datagrams, also doubled,
-    /// reordered or replayed.</summary>
+    /// <summary>Messages are lost, corrupted or delayed, or bandwidth drops. Datagrams are also duplicated, reordered
+    /// or replayed.</summary>
     Messages = 32,
 
     /// <summary>Disks are slow, stall, are full, or can't read a sector for a while.</summary>
     DiskTrouble = 64,
 
-    /// <summary>Disks of a minority fail a write or a sync, flip bits, are wiped, confirm flushes that they don't do,
-    /// lose a sector or put it elsewhere, or are put back to a backup.</summary>
+    /// <summary>On a minority of the nodes, disks fail writes or syncs, flip bits, skip flushes, lose or misplace
+    /// sectors, are wiped, or are restored from a backup.</summary>
     DiskDamage = 128,
 
     /// <summary>Operators move the leadership.</summary>
     Transfers = 256,
 
-    /// <summary>All of them but changes of members.</summary>
+    /// <summary>All classes except <see cref="Members"/>.</summary>
     All = 511,
 
-    /// <summary>Operators take nodes out of the groups, or their votes, and give them back.</summary>
+    /// <summary>Operators remove and add members, and demote and promote voters.</summary>
     Members = 512,
 }

@@ -4,8 +4,8 @@ using Replication.Testing.Histories;
 
 namespace Replication.Testing.Simulation;
 
-/// <summary>What a simulated client does: a command or a query, and how it stands in the history.</summary>
-/// <remarks>Made by <see cref="StateMachineWorkload{TMachine}"/>.</remarks>
+/// <summary>A command or query of a simulated client, with its form in the history.</summary>
+/// <remarks>Create one in a <see cref="StateMachineWorkload{TMachine}"/>.</remarks>
 /// <typeparam name="TMachine">The state machine.</typeparam>
 public sealed class SimulatedOperation<TMachine>
     where TMachine : IStateMachine

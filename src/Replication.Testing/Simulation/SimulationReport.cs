@@ -7,7 +7,7 @@ using Replication.Testing.Simulation.Subjects;
 
 namespace Replication.Testing.Simulation;
 
-/// <summary>What came of one seed.</summary>
+/// <summary>The result of simulating one seed.</summary>
 public sealed class SimulationReport
 {
     private readonly SimulationResult _result;
@@ -36,8 +36,8 @@ public sealed class SimulationReport
     /// <summary>Gets the seed.</summary>
     public ulong Seed { get; }
 
-    /// <summary>Gets the verdict: invalid with what is wrong; unknown if hardly anything succeeded, no fault had an
-    /// effect, or a checker reached a cap.</summary>
+    /// <summary>Gets the verdict. It is unknown if almost no operation succeeded, no fault had an effect, or a checker
+    /// reached a limit.</summary>
     public Verdict Verdict { get; }
 
     /// <summary>Gets the name of the rule that was broken, such as "state-machine-safety", "exactly-once",
@@ -50,11 +50,11 @@ public sealed class SimulationReport
     /// <summary>Gets what the clients did and saw.</summary>
     public History History { get; }
 
-    /// <summary>Gets the same as events, for <see cref="HistoryWriter"/>.</summary>
+    /// <summary>Gets the history as events, for <see cref="HistoryWriter"/>.</summary>
     public IReadOnlyList<HistoryEvent> Events { get; }
 
-    /// <summary>Gets the faults of the run, one a line, in order of time: milliseconds, kind, node and more. Of a run
-    /// that was made small also its settings and operations.</summary>
+    /// <summary>Gets the run's faults in time order, one per line: milliseconds, kind, node and details. The plan of a
+    /// shrunk run also has its settings and operations.</summary>
     public IReadOnlyList<string> Plan { get; }
 
     /// <summary>Gets how many faults of each kind had an effect.</summary>
@@ -69,17 +69,16 @@ public sealed class SimulationReport
     /// <summary>Gets how long the run was in simulated time.</summary>
     public TimeSpan SimulatedTime { get; }
 
-    /// <summary>Gets a hash over everything that happened: equal each time that the same run is made.</summary>
+    /// <summary>Gets a hash of all events. A replay has the same one.</summary>
     public ulong Fingerprint { get; }
 
-    /// <summary>Makes a failing run small: fewer nodes, faults, clients, operations, less time, usual settings, as long
-    /// as it breaks the same rule.</summary>
-    /// <param name="runsMax">How many runs it may take, at least 1; each takes as long as this one at most. Thousands
-    /// are usual: small runs take milliseconds.</param>
-    /// <returns>The smallest run that was found, with its own <see cref="Replay"/>. It depends on this run and
-    /// <paramref name="runsMax"/> alone.</returns>
-    /// <remarks>An operation is drawn by its number: leaving out others changes it only where
-    /// <see cref="StateMachineWorkload{TMachine}.Draw"/> goes by what came before.</remarks>
+    /// <summary>Reduces a failing run's nodes, faults, clients, operations and duration, as long as it breaks the same
+    /// rule.</summary>
+    /// <param name="runsMax">The most runs to try, at least 1. None takes longer than this run.</param>
+    /// <returns>The smallest failing run found, with its own <see cref="Replay"/>. The result is
+    /// deterministic.</returns>
+    /// <remarks>Removing an operation changes later ones only if <see cref="StateMachineWorkload{TMachine}.Draw"/>
+    /// depends on earlier calls.</remarks>
     /// <exception cref="InvalidOperationException">The run has not failed.</exception>
     public SimulationReport Shrink(int runsMax = 2_000)
     {
@@ -96,9 +95,9 @@ public sealed class SimulationReport
             shrunk.Result, new StateMachineSimulationOptions { Plan = [.. shrunk.Result.Case.ToLines()] });
     }
 
-    /// <summary>Writes the run as one HTML page that needs nothing but itself: the verdict with its proof, faults,
-    /// messages between the nodes, operations of the clients, and the line that replays it.</summary>
-    /// <param name="output">Where it goes; not closed. The run is made again for it.</param>
+    /// <summary>Repeats the run, and writes it as a self-contained HTML page with its verdict, faults, messages and
+    /// operations.</summary>
+    /// <param name="output">The destination, which stays open.</param>
     public void WritePage(TextWriter output)
     {
         ArgumentNullException.ThrowIfNull(output);

@@ -2,7 +2,7 @@ using Replication.Testing.Checkers;
 
 namespace Replication.Testing.Simulation;
 
-/// <summary>What came of many seeds.</summary>
+/// <summary>The result of simulating a range of seeds.</summary>
 public sealed class SimulationSearch
 {
     internal SimulationSearch(int runs, int unknown, SimulationReport? failure)
@@ -19,7 +19,7 @@ public sealed class SimulationSearch
     /// <summary>Gets how many seeds were run.</summary>
     public int Runs { get; }
 
-    /// <summary>Gets how many of them show nothing.</summary>
+    /// <summary>Gets how many of them had an unknown verdict.</summary>
     public int Unknown { get; }
 
     /// <summary>Gets the report of the seed that failed; null if none did.</summary>

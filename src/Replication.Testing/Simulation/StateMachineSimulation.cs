@@ -5,28 +5,23 @@ using Replication.Testing.Simulation.Subjects;
 
 namespace Replication.Testing.Simulation;
 
-/// <summary>Runs whole clusters with a state machine of yours, in one thread and in virtual time, under faults, and
-/// says whether anything went wrong.</summary>
-/// <remarks>
-/// The production code runs: consensus, write-ahead log, client sessions, snapshot files. Each entry must have the
-/// same command and result on every replica, also after restarts from snapshots; each request id is executed once; all
-/// replicas must end in the same state; what clients saw must satisfy
-/// <see cref="StateMachineWorkload{TMachine}.Check"/>.
-/// Callable from any thread, also several at once, as long as the workloads share nothing.
-/// </remarks>
+/// <summary>Tests your state machine in simulated clusters with faults, on one thread and in virtual time.</summary>
+/// <remarks>It runs the production code for consensus, the write-ahead log, sessions and snapshots. It checks that
+/// replicas get the same results and end in the same state, that each request id executes once, and that the history
+/// passes <see cref="StateMachineWorkload{TMachine}.Check"/>. Runs may be concurrent if their workloads share
+/// nothing.</remarks>
 public static class StateMachineSimulation
 {
-    /// <summary>Runs one seed. The result depends on the arguments alone.</summary>
+    /// <summary>Runs one seed. The result depends only on the arguments.</summary>
     /// <typeparam name="TMachine">The state machine.</typeparam>
-    /// <param name="workload">Makes the workload of the run.</param>
-    /// <param name="seed">Any number: the settings, the faults and the schedule follow from it.</param>
-    /// <param name="options">Settings that are not to follow from the seed; null for none.</param>
-    /// <param name="workloadCode">Left out: the source of <paramref name="workload"/>, for the line that
-    /// replays.</param>
-    /// <returns>The verdict and what it rests on. Most runs of a minute take a tenth of a second.</returns>
-    /// <exception cref="ArgumentException">An option is out of its bounds.</exception>
+    /// <param name="workload">Returns a new workload.</param>
+    /// <param name="seed">Decides the settings, the faults and the schedule.</param>
+    /// <param name="options">Settings to fix instead; null for none.</param>
+    /// <param name="workloadCode">Omit it. The compiler fills it in for <see cref="SimulationReport.Replay"/>.</param>
+    /// <returns>The verdict, with the history and the faults.</returns>
+    /// <exception cref="ArgumentException">An option is out of range.</exception>
     /// <exception cref="FormatException">A line of <see cref="StateMachineSimulationOptions.Plan"/> is
-    /// none.</exception>
+    /// invalid.</exception>
     public static SimulationReport Run<TMachine>(
         Func<StateMachineWorkload<TMachine>> workload,
         ulong seed,
@@ -43,16 +38,14 @@ public static class StateMachineSimulation
         return repeatable.Report(options.CaseOf(seed), options);
     }
 
-    /// <summary>Runs seeds one after the other up to the first that fails.</summary>
+    /// <summary>Runs consecutive seeds, and stops at the first failure.</summary>
     /// <typeparam name="TMachine">The state machine.</typeparam>
-    /// <param name="workload">Makes the workload of a run; called once for each.</param>
+    /// <param name="workload">Returns a new workload for each run.</param>
     /// <param name="from">The first seed.</param>
     /// <param name="count">How many seeds at most; at least 1.</param>
-    /// <param name="options">Settings that are not to follow from the seed; null for none.</param>
-    /// <param name="workloadCode">Left out: the source of <paramref name="workload"/>, for the line that
-    /// replays.</param>
-    /// <returns>What came of it.</returns>
-    /// <exception cref="ArgumentException">An option, or the count, is out of its bounds.</exception>
+    /// <param name="options">Settings to fix for all seeds; null for none.</param>
+    /// <param name="workloadCode">Omit it. The compiler fills it in for <see cref="SimulationReport.Replay"/>.</param>
+    /// <exception cref="ArgumentException">An option or the count is out of range.</exception>
     public static SimulationSearch Search<TMachine>(
         Func<StateMachineWorkload<TMachine>> workload,
         ulong from,

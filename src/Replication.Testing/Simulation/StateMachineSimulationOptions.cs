@@ -2,18 +2,18 @@ using Replication.Testing.Simulation.Faults;
 
 namespace Replication.Testing.Simulation;
 
-/// <summary>How the settings of a run follow from its seed.</summary>
+/// <summary>How a run derives its settings from its seed.</summary>
 public enum SimulationProfile
 {
-    /// <summary>Odd settings as often as usual ones: 1 to 7 nodes, tiny and large logs, slow disks, each class of
-    /// faults in every second run. Finds most.</summary>
+    /// <summary>Varies the settings widely: 1 to 7 nodes, tiny and large logs, slow disks, and each class of faults in
+    /// half of the runs. It finds the most bugs.</summary>
     Swarm = 0,
 
     /// <summary>Five nodes, ten clients, a hundred operations a second, a minute of faults of every class.</summary>
     Standard = 1,
 }
 
-/// <summary>Settings of a run that are not to follow from its seed.</summary>
+/// <summary>Settings of a run that override those from its seed.</summary>
 public sealed class StateMachineSimulationOptions
 {
     /// <summary>Gets or sets where the other settings come from.</summary>
@@ -49,14 +49,14 @@ public sealed class StateMachineSimulationOptions
     /// <value>The default value is null: the profile's.</value>
     public FaultClasses? Faults { get; set; }
 
-    /// <summary>Gets or sets the faults to execute instead of those that follow from the seed.</summary>
-    /// <value>Lines as in <see cref="SimulationReport.Plan"/>: leave some out to find those that matter. Those of a run
-    /// that was made small hold all settings, too: then no other option counts but <see cref="Trace"/>. The default
-    /// value is null.</value>
+    /// <summary>Gets or sets the faults to inject instead of those from the seed.</summary>
+    /// <value>Lines of <see cref="SimulationReport.Plan"/>, or null, the default. The plan of a shrunk run has all
+    /// settings, so every other option except <see cref="Trace"/> is then ignored.</value>
     public IReadOnlyList<string>? Plan { get; set; }
 
-    /// <summary>Gets or sets who is told what happens, line by line, with simulated milliseconds.</summary>
-    /// <value>The default value is null: nobody, which is much faster.</value>
+    /// <summary>Gets or sets a callback that receives each event as a line, with its simulated time in
+    /// milliseconds.</summary>
+    /// <value>The default value is null. Tracing slows a run down considerably.</value>
     public Action<string>? Trace { get; set; }
 
     internal SimulationCase CaseOf(ulong seed)

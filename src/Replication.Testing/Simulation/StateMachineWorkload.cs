@@ -4,18 +4,16 @@ using Replication.Testing.Histories;
 
 namespace Replication.Testing.Simulation;
 
-/// <summary>A state machine of yours, what clients do with it, and how what they saw is judged.</summary>
-/// <remarks>
-/// One instance serves one run, on one thread; it may keep what it needs to draw operations. Everything in it must
-/// follow from the calls it gets: no clock, no other random numbers, no threads, or a seed does not replay. Each
-/// snapshot is written twice, the second time when later commands were applied, and restored into a fresh machine.
-/// </remarks>
+/// <summary>Describes a simulation: your state machine, its clients' operations, and how to check their
+/// results.</summary>
+/// <remarks>An instance serves one run on one thread, and may keep state. It must use no clock, thread or other random
+/// source, or a seed will not replay. The simulator writes each snapshot again after later commands, and restores it
+/// into a new machine.</remarks>
 /// <typeparam name="TMachine">The state machine.</typeparam>
 public abstract class StateMachineWorkload<TMachine>
     where TMachine : IStateMachine
 {
-    /// <summary>Makes a machine in its first state; each process of each node gets one of its own.</summary>
-    /// <returns>The machine.</returns>
+    /// <summary>Returns a new machine. It is called at each start of each node.</summary>
     public abstract TMachine CreateMachine();
 
     /// <summary>Draws the next operation of a client: a <see cref="Command"/> or a <see cref="Query"/>.</summary>
@@ -23,13 +21,13 @@ public abstract class StateMachineWorkload<TMachine>
     /// <returns>The operation.</returns>
     public abstract SimulatedOperation<TMachine> Draw(WorkloadRandom random);
 
-    /// <summary>Judges what the clients saw, by a checker or by a rule of your own.</summary>
-    /// <param name="history">All operations of the run. One whose outcome its client never learned is
-    /// <see cref="HistoryEventType.Info"/>; a client goes on under another process number after it.</param>
+    /// <summary>Checks the clients' results, with a checker or your own rule.</summary>
+    /// <param name="history">All operations of the run. One with an unknown outcome ends as
+    /// <see cref="HistoryEventType.Info"/>, and its client continues under a new process number.</param>
     /// <returns>The verdict.</returns>
     public abstract Verdict Check(History history);
 
-    /// <summary>A client learned how an operation ended that succeeded.</summary>
+    /// <summary>Called when a client receives the result of a successful operation.</summary>
     /// <param name="client">The number of the client, as in <see cref="WorkloadRandom.Client"/>.</param>
     /// <param name="operation">The operation.</param>
     /// <param name="result">Its result.</param>
@@ -37,16 +35,16 @@ public abstract class StateMachineWorkload<TMachine>
     {
     }
 
-    /// <summary>Gets what one client does at the end, one after the other, when all faults are over and all replicas
-    /// are equal; usually it reads everything.</summary>
+    /// <summary>Gets the operations that one client runs after all faults have healed and the replicas have converged,
+    /// usually reads.</summary>
     /// <returns>The operations; none by default.</returns>
     public virtual IEnumerable<SimulatedOperation<TMachine>> FinalOperations() => [];
 
-    /// <summary>Writes what must be equal on replicas that have executed the same commands.</summary>
+    /// <summary>Writes bytes that must be equal on replicas that have applied the same commands.</summary>
     /// <param name="machine">The machine.</param>
     /// <param name="destination">Where to.</param>
-    /// <remarks>By default the snapshot. Override it if snapshots of equal states may differ, as those that follow
-    /// the order of a hash table do.</remarks>
+    /// <remarks>The default writes the snapshot. Override it if equal states can have different snapshots, as when they
+    /// follow the order of a hash table.</remarks>
     public virtual void WriteState(TMachine machine, Stream destination)
     {
         ArgumentNullException.ThrowIfNull(machine);
@@ -54,13 +52,13 @@ public abstract class StateMachineWorkload<TMachine>
         snapshot.WriteTo(destination);
     }
 
-    /// <summary>Makes an operation that goes through the log.</summary>
+    /// <summary>Creates an operation that is proposed to the log.</summary>
     /// <param name="f">Its name in the history, such as "write".</param>
-    /// <param name="key">The object that it concerns; <see cref="HistoryValue.Null"/> if there is one only.</param>
+    /// <param name="key">Its key in the history; <see cref="HistoryValue.Null"/> if there is only one object.</param>
     /// <param name="argument">Its argument in the history.</param>
-    /// <param name="command">The command for <see cref="IStateMachine.Apply"/>; not changed afterwards.</param>
-    /// <param name="resultOf">Reads what the machine answered, for the history; null if the argument stands for it. An
-    /// exception from it is a violation: the machine answered what its client can't read.</param>
+    /// <param name="command">The command for <see cref="IStateMachine.Apply"/>. It must not change afterwards.</param>
+    /// <param name="resultOf">Converts the machine's result for the history; null to record the argument. An exception
+    /// fails the run.</param>
     /// <returns>The operation.</returns>
     protected static SimulatedOperation<TMachine> Command(
         string f,

@@ -2,9 +2,9 @@ using Replication.Testing.Simulation.Randomness;
 
 namespace Replication.Testing.Simulation;
 
-/// <summary>The random numbers of one operation of a client: they follow from the seed and from which operation it is,
-/// so that leaving out one operation does not change another.</summary>
-/// <remarks>The only source of chance that a workload may use; with any other one a seed does not replay.</remarks>
+/// <summary>The random numbers for one operation. They depend only on the seed and the operation's number, which makes
+/// shrinking possible.</summary>
+/// <remarks>A workload must use no other random source, or a seed will not replay.</remarks>
 public sealed class WorkloadRandom
 {
     private readonly RandomStream _random;
@@ -20,9 +20,7 @@ public sealed class WorkloadRandom
     /// <summary>Gets the number of the client that asks: from 0 to below the number of clients.</summary>
     public int Client { get; }
 
-    /// <summary>Draws a number.</summary>
-    /// <param name="bound">Above it all; at least 1.</param>
-    /// <returns>From 0 to below the bound.</returns>
+    /// <summary>Returns a random number from 0 up to, but excluding, a bound.</summary>
     /// <exception cref="ArgumentOutOfRangeException">The bound is below 1.</exception>
     public int Below(int bound)
     {
@@ -30,12 +28,10 @@ public sealed class WorkloadRandom
         return _random.Below(bound);
     }
 
-    /// <summary>Says yes with a probability.</summary>
-    /// <param name="probability">From 0, never, to 1, always.</param>
-    /// <returns>Whether it is yes.</returns>
+    /// <summary>Returns true with a probability from 0 to 1.</summary>
     public bool Chance(double probability) => _random.Chance(probability);
 
-    /// <summary>Gets a number that nobody else gets in this run: for values that checkers must tell apart.</summary>
-    /// <returns>A positive number that follows from the operation, too.</returns>
+    /// <summary>Returns a positive number that is unique within the run, for values that a checker must tell
+    /// apart.</summary>
     public long Unique() => _unique();
 }

@@ -5,16 +5,16 @@ using Replication.Raft.Quorums;
 
 namespace Replication.Hosting;
 
-/// <summary>What a group is on this node at one moment. A copy: reading it disturbs nobody.</summary>
+/// <summary>The state of a group on this node at one moment. Immutable.</summary>
 public sealed record GroupStatus
 {
     /// <summary>Gets the group's name.</summary>
     public required string Name { get; init; }
 
-    /// <summary>Gets what the Raft core is and knows.</summary>
+    /// <summary>Gets the role, term, indexes and members.</summary>
     public required RaftStatus Raft { get; init; }
 
-    /// <summary>Gets what the leader knows of its peers; empty elsewhere.</summary>
+    /// <summary>Gets the replication progress of each peer; empty unless this node is the leader.</summary>
     public required IReadOnlyList<PeerStatus> Peers { get; init; }
 
     /// <summary>Gets the last applied entry.</summary>
@@ -23,7 +23,7 @@ public sealed record GroupStatus
     /// <summary>Gets the timestamp of the last applied entry.</summary>
     public required HybridTimestamp AppliedTimestamp { get; init; }
 
-    /// <summary>Gets the entry that the newest durable checkpoint holds.</summary>
+    /// <summary>Gets the last entry in the newest durable checkpoint.</summary>
     public required LogId CheckpointId { get; init; }
 
     /// <summary>Gets the bytes of payload in the retained log.</summary>

@@ -28,14 +28,11 @@ using Replication.Storage.Identity;
 
 namespace Replication.Hosting;
 
-/// <summary>A node: many groups over one write-ahead log, one data directory and one connection per peer.</summary>
-/// <remarks>
-/// Callable from any thread. After a disk error, a broken invariant or an exception of a state machine the host is
-/// faulted for
-/// good: every pending and later call fails (StorageFailedException after a disk error; writes in flight end as
-/// Indeterminate),
-/// its connections close, the process lives on.
-/// </remarks>
+/// <summary>A running node. Its groups share one data directory, one write-ahead log and one transport.
+/// Thread-safe.</summary>
+/// <remarks>A disk error, a broken invariant or an exception from a state machine faults the host permanently. It then
+/// closes its connections, and all calls fail. Writes in flight end as Indeterminate. The process keeps
+/// running.</remarks>
 public sealed class ReplicaHost : IAsyncDisposable
 {
     private readonly RunningHost _parts;
@@ -50,12 +47,12 @@ public sealed class ReplicaHost : IAsyncDisposable
         (_definition, _groups, _runtime, _control) = (parts.Definition, parts.Groups, parts.Runtime, parts.Control);
     }
 
-    /// <summary>Gets this node.</summary>
+    /// <summary>Gets this node's id.</summary>
     public NodeId NodeId => _definition.Options.NodeId;
 
     internal string? ClusterName => _definition.Options.ClusterName;
 
-    /// <summary>Gets the error that stopped the host; null while it is well.</summary>
+    /// <summary>Gets the error that stopped the host; null while it is healthy.</summary>
     public Exception? Fault => _runtime.Fault;
 
     /// <summary>Gets a token that fires when the host is faulted.</summary>
@@ -64,8 +61,8 @@ public sealed class ReplicaHost : IAsyncDisposable
     /// <summary>Gets whether <see cref="DisposeAsync"/> has been called.</summary>
     public bool IsStopping => _parts.IsStopping;
 
-    /// <summary>Gets how long this host has been there, by the clock that its timeouts and leases follow. Sleep
-    /// counts on Windows, macOS and 64-bit Linux. Callable from any thread.</summary>
+    /// <summary>Gets the time since the host started. It includes system sleep on Windows, macOS and 64-bit
+    /// Linux.</summary>
     public TimeSpan Uptime => _runtime.Uptime;
 
     /// <summary>Gets the jump of this node's clock that awaits confirmation; null if there is none.</summary>
@@ -85,14 +82,14 @@ public sealed class ReplicaHost : IAsyncDisposable
     /// <returns>To be disposed on the same thread, before any of the calls is awaited.</returns>
     internal static HeldCalls HoldCalls() => new(isHolding: true);
 
-    /// <summary>Starts a host: recovers every group from the data directory, then joins the cluster.</summary>
-    /// <param name="definition">Settings, groups and the parts below.</param>
-    /// <param name="cancellationToken">Stops the start.</param>
+    /// <summary>Recovers the groups in the data directory, and starts the node.</summary>
+    /// <param name="definition">The settings, groups, storage and transport.</param>
+    /// <param name="cancellationToken">Cancels the start.</param>
     /// <returns>The running host; dispose it to stop.</returns>
-    /// <exception cref="ArgumentException">A setting is out of its bounds, a group name is taken twice or by another
-    /// group's identity, or two groups share a state machine instance.</exception>
-    /// <exception cref="ReplicationException">The data directory can't be used: damaged, or with groups that are
-    /// defined as another kind.</exception>
+    /// <exception cref="ArgumentException">A setting is out of range, two groups have the same name or id, or two
+    /// groups share a state machine instance.</exception>
+    /// <exception cref="ReplicationException">The data directory is damaged, or has a group of another kind than its
+    /// definition.</exception>
     public static async Task<ReplicaHost> StartAsync(
         ReplicaHostDefinition definition, CancellationToken cancellationToken = default)
     {
@@ -113,16 +110,14 @@ public sealed class ReplicaHost : IAsyncDisposable
         return Task.Run(() => _runtime.WallClock.Confirm(actualTime), cancellationToken);
     }
 
-    /// <summary>Gets a key-value store.</summary>
-    /// <param name="group">The name it was defined with.</param>
-    /// <returns>The store.</returns>
+    /// <summary>Gets this node's replica of a key-value store. For a store whose replicas can move, use
+    /// <see cref="OpenStore"/>.</summary>
     /// <exception cref="GroupNotFoundException">There is no such store on this host.</exception>
     public KeyValueStore KeyValueStore(string group) =>
         _groups.Find(group)?.Store ?? throw Router.Missing("key-value store", group);
 
-    /// <summary>Gets a replicated log.</summary>
-    /// <param name="group">The name it was defined with.</param>
-    /// <returns>The log.</returns>
+    /// <summary>Gets this node's replica of a log. For a log whose replicas can move, use
+    /// <see cref="OpenLog"/>.</summary>
     /// <exception cref="GroupNotFoundException">There is no such log on this host.</exception>
     public ReplicatedLog ReplicatedLog(string group) =>
         _groups.Find(group)?.Log ?? throw Router.Missing("replicated log", group);
@@ -170,10 +165,9 @@ public sealed class ReplicaHost : IAsyncDisposable
 
     internal LinkedGroup? FindLinks(string group) => _groups.Find(group)?.Links;
 
-    /// <summary>Gets a user's state machine.</summary>
+    /// <summary>Gets this node's replica of a custom state machine.</summary>
     /// <typeparam name="TMachine">The machine's type.</typeparam>
-    /// <param name="group">The name it was defined with.</param>
-    /// <returns>The machine as a group.</returns>
+    /// <param name="group">The group's name.</param>
     /// <exception cref="GroupNotFoundException">There is no such machine on this host, or it has another
     /// type.</exception>
     public ReplicatedStateMachine<TMachine> StateMachine<TMachine>(string group)
@@ -185,25 +179,23 @@ public sealed class ReplicaHost : IAsyncDisposable
             }
             : throw Router.Missing(typeof(TMachine).Name, group);
 
-    /// <summary>Lists the groups: those that the host was defined with, and those that were created while it
-    /// ran.</summary>
-    /// <returns>What each is on this node at this moment, in ordinal order of the names.</returns>
+    /// <summary>Lists this node's groups with their current status, in ordinal order of their names.</summary>
     public IReadOnlyList<GroupDescription> ListGroups() =>
     [
         .. _groups.All.Where(group => !KeptName.IsKept(group.Name)).Select(group => new GroupDescription(
             group.Record.Kind!.Value, group.Record.StateMachineType, group.Client.Status)),
     ];
 
-    /// <summary>Creates a group on this node, durably: it is there again after a restart, whether the host's definition
-    /// names it or not.</summary>
-    /// <param name="group">The group. Make the same call on each of its nodes; it has a leader as soon as a majority of
-    /// its members have it.</param>
-    /// <param name="cancellationToken">Stops the wait; the group may be created nevertheless.</param>
-    /// <returns>Completes when the group runs here; at once if it is there already.</returns>
-    /// <exception cref="ArgumentException">The definition contradicts itself, or there is a group of that name which is
-    /// something else or began with other members.</exception>
-    /// <exception cref="GroupRemovedException">A group of that name was removed from this node: names are not used
-    /// again.</exception>
+    /// <summary>Creates a group on this node only. It remains after a restart, even if the host's definition lacks
+    /// it.</summary>
+    /// <param name="group">The definition. Make the same call on each member. The group elects a leader once a majority
+    /// has it.</param>
+    /// <param name="cancellationToken">Stops the wait; the group may still be created.</param>
+    /// <returns>Completes when the group runs on this node, or immediately if it already does.</returns>
+    /// <exception cref="ArgumentException">The definition is invalid, or a group of that name has another kind or other
+    /// initial members.</exception>
+    /// <exception cref="GroupRemovedException">A group of that name was removed from this node, and the name cannot be
+    /// reused.</exception>
     /// <exception cref="ReplicationException">The disk is below its reserve, or failed.</exception>
     public Task CreateGroupAsync(GroupDefinition group, CancellationToken cancellationToken = default)
     {
@@ -212,14 +204,14 @@ public sealed class ReplicaHost : IAsyncDisposable
         return _control.Agent.CreatePerNodeAsync(group.ToRecord()).WaitAsync(cancellationToken);
     }
 
-    /// <summary>Removes a group from this node with all its data, for good. Calls on it end with
-    /// <see cref="GroupRemovedException"/>, writes under way as Indeterminate.</summary>
+    /// <summary>Permanently deletes this node's replica of a group. Calls to it then throw
+    /// <see cref="GroupRemovedException"/>, and writes in flight end as Indeterminate.</summary>
     /// <param name="group">Its name.</param>
-    /// <param name="cancellationToken">Stops the wait; the group is removed nevertheless.</param>
-    /// <returns>Whether the group was here. Completes when its files are gone.</returns>
+    /// <param name="cancellationToken">Stops the wait, but not the removal.</param>
+    /// <returns>Whether the node had the group. It completes when the files are deleted.</returns>
     /// <exception cref="ReplicationException">The disk failed.</exception>
-    /// <remarks>Other members count this node as lost. If the group is to live on there, let this node go by
-    /// <see cref="ChangeMembershipAsync"/> first; if not, make the same call on each of them.</remarks>
+    /// <remarks>To keep the group on other nodes, first remove this member with <see cref="ChangeMembershipAsync"/>. To
+    /// delete it everywhere, make this call on each member.</remarks>
     public Task<bool> RemoveGroupAsync(string group, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(group);
@@ -366,9 +358,7 @@ public sealed class ReplicaHost : IAsyncDisposable
 
     internal HostedGroup? FindGroup(string group) => _groups.Find(group);
 
-    /// <summary>Gets what a group is on this node.</summary>
-    /// <param name="group">Its name.</param>
-    /// <returns>A copy as of the group's last turn.</returns>
+    /// <summary>Gets the status of a group on this node, as of its last step.</summary>
     /// <exception cref="GroupNotFoundException">There is no such group on this host.</exception>
     public GroupStatus Status(string group) => Find(group).Client.Status;
 
@@ -383,14 +373,14 @@ public sealed class ReplicaHost : IAsyncDisposable
     public async Task ReadBarrierAsync(string group, CancellationToken cancellationToken = default) =>
         await Find(group).Client.ReadIndexAsync(mayUseLease: false, cancellationToken).ConfigureAwait(false);
 
-    /// <summary>Hands the leadership of a group over, if this node leads it (thesis §3.10).</summary>
+    /// <summary>Hands the leadership of a group to another voter, if this node is the leader.</summary>
     /// <param name="group">Its name.</param>
-    /// <param name="target">The node that shall lead; none picks the most up-to-date one.</param>
+    /// <param name="target">The new leader; <c>NodeId.None</c> for the most up-to-date voter.</param>
     /// <param name="cancellationToken">Stops the wait.</param>
-    /// <returns>Whether another node is known to lead when the call returns, at the latest after twice the longest
-    /// election timeout.</returns>
+    /// <returns>Whether another node is known to lead. The call waits at most twice the longest election
+    /// timeout.</returns>
     /// <exception cref="GroupNotFoundException">There is no such group on this host.</exception>
-    /// <exception cref="ArgumentException">The target is no voter of it.</exception>
+    /// <exception cref="ArgumentException">The target is not a voter of the group.</exception>
     public async Task<bool> TransferLeadershipAsync(string group, NodeId target,
         CancellationToken cancellationToken = default)
     {
@@ -405,18 +395,18 @@ public sealed class ReplicaHost : IAsyncDisposable
         return !leader.IsNone;
     }
 
-    /// <summary>Changes which nodes belong to a group (thesis §4.3). Callable on any member.</summary>
+    /// <summary>Changes the members of one group. Call it on any member.</summary>
     /// <param name="group">Its name.</param>
-    /// <param name="change">Who comes and who goes, all at once.</param>
-    /// <param name="cancellationToken">Stops the wait; what was begun may still happen, and the call may be made
-    /// again.</param>
-    /// <returns>The members after it, committed. The call waits for new voters to catch up as long as it takes: they
-    /// must run, in a directory made by <see cref="DataDirectory.InitializeToJoin"/>.</returns>
+    /// <param name="change">The nodes to add and remove.</param>
+    /// <param name="cancellationToken">Stops the wait. The change may still complete, and the call can be
+    /// repeated.</param>
+    /// <returns>The committed members. The call waits without a timeout for new voters to catch up. They must be
+    /// running, on a directory from <see cref="DataDirectory.InitializeToJoin"/>.</returns>
     /// <exception cref="GroupNotFoundException">There is no such group on this host.</exception>
-    /// <exception cref="ArgumentException">Nobody would be left to vote.</exception>
-    /// <exception cref="QuorumUnavailableException">This node is no member of the group, no leader confirmed itself in
-    /// time, or the leader refused for a reason that waiting doesn't mend.</exception>
-    /// <remarks>Each group of a host has members of its own: change them one after the other.</remarks>
+    /// <exception cref="ArgumentException">No voter would remain.</exception>
+    /// <exception cref="QuorumUnavailableException">This node is not a member, no leader reached a majority in time, or
+    /// the leader refused the change.</exception>
+    /// <remarks>Each group has its own members, so repeat the call for each group.</remarks>
     public async Task<Membership> ChangeMembershipAsync(
         string group, MembershipChange change, CancellationToken cancellationToken = default)
     {
@@ -425,11 +415,11 @@ public sealed class ReplicaHost : IAsyncDisposable
         return await ClusterCalls.ChangeGroupAsync(Find(group), change, cancellationToken).ConfigureAwait(false);
     }
 
-    /// <summary>Stops: refuses new work, hands leadership over, flushes, closes. Pending writes end as committed or
-    /// Indeterminate.</summary>
-    /// <remarks>Before that, the producers of its logs send their records, unless they stall for 10 s.</remarks>
-    /// <returns>Completes when everything is closed, within 10 s; called again it is the same stop.</returns>
-    /// <exception cref="StorageFailedException">The disk hangs: files and lock stay open until the process
+    /// <summary>Stops the node: refuses new calls, hands over its leaderships, flushes and closes. Pending writes
+    /// commit or end as Indeterminate.</summary>
+    /// <remarks>Its log producers first send their buffered records, unless they stall for 10 s.</remarks>
+    /// <returns>Completes when everything is closed, within 10 s. Further calls wait for the same stop.</returns>
+    /// <exception cref="StorageFailedException">The disk hangs. The files and the lock stay open until the process
     /// ends.</exception>
     public ValueTask DisposeAsync() => _parts.DisposeAsync();
 

@@ -2,7 +2,7 @@ using Microsoft.Extensions.Hosting;
 
 namespace Replication.Hosting;
 
-/// <summary>The host that an application's services run, once it is started.</summary>
+/// <summary>Gives services access to the host that <c>AddReplication</c> registers. Thread-safe.</summary>
 public sealed class ReplicaHostAccess
 {
     private ReplicaHost? _host;

@@ -5,20 +5,17 @@ using Replication.Sessions;
 
 namespace Replication.StateMachines;
 
-/// <summary>A state machine together with its place on disk: restarts from its last checkpoint instead of the whole
-/// log.</summary>
-/// <remarks>
-/// One owner makes all calls, one at a time, but <see cref="IBackgroundWork.Run"/>. What is applied is durable only
-/// with a checkpoint: after a restart the owner applies the entries after <see cref="CheckpointId"/> again. Whoever
-/// opens one on a disk gets it at its newest durable checkpoint; a damaged one is a
-/// <see cref="StorageCorruptedException"/>, never made up for by an older one. After a
-/// <see cref="StorageFailedException"/> it is only disposed, and never while a Run is under way.
-/// </remarks>
+/// <summary>A state machine with its own files, which restarts from its last checkpoint.</summary>
+/// <remarks>All calls are sequential, except <see cref="IBackgroundWork.Run"/>. Only a checkpoint makes applied
+/// commands durable: after a restart, the host applies the entries after <see cref="CheckpointId"/> again. Open it at
+/// its newest durable checkpoint. If that is damaged, throw <see cref="StorageCorruptedException"/> instead of using an
+/// older one. After a <see cref="StorageFailedException"/>, the host only disposes it. It is never disposed during
+/// background work.</remarks>
 public interface ICheckpointedStateMachine : IDisposable
 {
-    /// <summary>Gets the entry that the newest durable checkpoint holds; <see cref="LogId.Zero"/> if there is
+    /// <summary>Gets the last entry in the newest durable checkpoint; <see cref="LogId.Zero"/> if there is
     /// none.</summary>
-    /// <remarks>The log up to it may be gone: it never goes back, neither by a restart nor by a power loss.</remarks>
+    /// <remarks>It must never decrease, even after a power loss, because the log up to it may be deleted.</remarks>
     LogId CheckpointId { get; }
 
     /// <summary>Gets what was stored beside the newest durable checkpoint (client sessions, log time); empty if there
@@ -34,41 +31,38 @@ public interface ICheckpointedStateMachine : IDisposable
     /// <param name="result">Receives the result; may stay empty.</param>
     void Apply(in ApplyContext context, ReadOnlySpan<byte> command, IBufferWriter<byte> result);
 
-    /// <summary>Captures a checkpoint of what is applied; cheap. At most one is under way.</summary>
-    /// <param name="id">The last applied entry, or a later one that was no command.</param>
-    /// <param name="attachment">Stored beside it: client sessions, up to about 70 MiB. Not changed
-    /// afterwards.</param>
-    /// <returns>The disk work, to be run elsewhere while applies go on. <see cref="CheckpointId"/> moves when it is
-    /// completed.</returns>
-    /// <exception cref="InvalidOperationException">The last one is not completed.</exception>
+    /// <summary>Captures a checkpoint of the applied state. It must return quickly.</summary>
+    /// <param name="id">The last applied entry, or a later one that was not a command.</param>
+    /// <param name="attachment">The host's data to store with it, up to about 70 MiB. The memory does not
+    /// change.</param>
+    /// <returns>The disk work, which runs on another thread while commands are applied. <see cref="CheckpointId"/>
+    /// advances when it is completed.</returns>
+    /// <exception cref="InvalidOperationException">The previous checkpoint is not completed.</exception>
     IBackgroundWork CaptureCheckpoint(LogId id, ReadOnlyMemory<byte> attachment);
 
-    /// <summary>Captures what is applied, to be written as a snapshot file for another node; cheap. Not while other
-    /// work of the machine is under way.</summary>
+    /// <summary>Captures the applied state as a snapshot file for another node. It must return quickly, and is not
+    /// called during other background work.</summary>
     /// <param name="id">As for a checkpoint.</param>
     /// <param name="attachment">As for a checkpoint.</param>
-    /// <param name="path">The file, relative to the root of the file system that the machine was opened on; its
-    /// directory is there. A file of that name is replaced.</param>
-    /// <param name="reserveBytes">What must stay free on the disk, as in
+    /// <param name="path">The file to create or replace, relative to the root of the machine's file system. Its
+    /// directory exists.</param>
+    /// <param name="reserveBytes">The disk space to leave free, as in
     /// <see cref="Hosting.SnapshotFile.TryWrite"/>.</param>
-    /// <returns>The disk work, to be run elsewhere while applies go on. The file, in the form of
-    /// <see cref="Hosting.SnapshotFile"/>, is whole and its content durable when it has run; its name is the
-    /// caller's to make durable. If there was no room there is no file.</returns>
+    /// <returns>The disk work, which writes a <see cref="Hosting.SnapshotFile"/> while commands are applied. Afterwards
+    /// the content is durable, and the caller syncs the directory. If space was short, there is no file.</returns>
     IBackgroundWork CaptureExport(LogId id, ReadOnlyMemory<byte> attachment, string path, long reserveBytes);
 
-    /// <summary>Begins to replace the whole state by that of a snapshot file from another node. Not while other work
-    /// of the machine is under way.</summary>
-    /// <param name="path">The file, relative to the same root; only read.</param>
-    /// <param name="check">Called by <see cref="IBackgroundWork.Run"/> with the entry and the attachment of the file
-    /// before anything is changed; what it throws refuses the file.</param>
-    /// <returns>The disk work. When it has run, the file's state is the newest durable checkpoint; if it ends earlier,
-    /// by an error, a crash or a power loss, the next start finds the old checkpoint or the new one, and may do all
-    /// of this again if it is the old one. When it is completed, the file's state is what is applied and
-    /// published.</returns>
-    /// <remarks>Until it is completed nothing is applied, and a user's machine is not queried. Run refuses a file
-    /// whose entry is not later than the last applied one (<see cref="ArgumentException"/>: a state never goes back),
-    /// that is damaged or holds something else (<see cref="StorageCorruptedException"/>), or that only a newer release
-    /// can read (<see cref="NewerFormatException"/>). After any error the machine is only disposed.</remarks>
+    /// <summary>Starts replacing the whole state with another node's snapshot file. It is not called during other
+    /// background work.</summary>
+    /// <param name="path">The file, relative to the root of the machine's file system. Do not change it.</param>
+    /// <param name="check">Call it in <see cref="IBackgroundWork.Run"/> with the file's entry and attachment, before
+    /// any change. It throws to refuse the file.</param>
+    /// <returns>The disk work. Running it makes the file's state the newest durable checkpoint, atomically. Completing
+    /// it makes that state the applied one.</returns>
+    /// <remarks>No commands or queries run until it is completed. Run throws <see cref="ArgumentException"/> unless the
+    /// file is newer than the applied state, <see cref="StorageCorruptedException"/> if it is damaged, and
+    /// <see cref="NewerFormatException"/> if it needs a newer release. After any error, the host only disposes the
+    /// machine.</remarks>
     IBackgroundWork CaptureInstall(string path, Action<LogId, ReadOnlyMemory<byte>>? check = null);
 
     // What only the library's own machines know of: stores of a user's machine keep the state in memory, execute every
@@ -169,8 +163,7 @@ public interface ICheckpointedStateMachine : IDisposable
     }
 }
 
-/// <summary>Disk work of a state machine, beside the executor: on a background worker in production, as an event in a
-/// simulation.</summary>
+/// <summary>Disk work that runs on a background thread while its owner continues.</summary>
 public interface IBackgroundWork
 {
     /// <summary>Does the work, once, on any thread; what it writes is durable when it returns.</summary>
@@ -178,8 +171,9 @@ public interface IBackgroundWork
     /// durable.</exception>
     void Run();
 
-    /// <summary>Takes note that the work is done; called by the owner, once, after <see cref="Run"/> has
+    /// <summary>Tells the owner's state that the work is done. The owner calls it once, after <see cref="Run"/> has
     /// returned.</summary>
-    /// <exception cref="InvalidOperationException">It has not returned, or this was called before.</exception>
+    /// <exception cref="InvalidOperationException"><see cref="Run"/> has not returned, or this was already
+    /// called.</exception>
     void Completed();
 }

@@ -4,8 +4,8 @@ using Replication.Transport;
 
 namespace Replication.Hosting;
 
-/// <summary>Carries messages between the nodes of a cluster; may lose, delay, duplicate and reorder them, never alter
-/// them.</summary>
+/// <summary>Carries messages between the nodes of a cluster. It may lose, delay, duplicate and reorder them, but must
+/// not alter them.</summary>
 public interface ITransport : IAsyncDisposable
 {
     /// <summary>Starts to receive and to dial peers.</summary>
@@ -14,16 +14,16 @@ public interface ITransport : IAsyncDisposable
     /// <returns>Completes when this node can be reached.</returns>
     ValueTask StartAsync(ITransportHandler handler, CancellationToken cancellationToken);
 
-    /// <summary>Hands a message over to be sent. Never blocks or throws: a message that finds a full queue or no
-    /// connection is dropped and counted.</summary>
+    /// <summary>Queues a message. It must not block or throw: if the queue is full or the peer is not connected, drop
+    /// the message.</summary>
     /// <param name="receiver">The receiver.</param>
     /// <param name="message">The message; not changed afterwards.</param>
-    /// <remarks>Called on executors.</remarks>
+    /// <remarks>The host calls it on its executor threads.</remarks>
     void Send(NodeId receiver, PeerMessage message);
 
-    /// <summary>Hands messages over that leave best together; otherwise as one after the other.</summary>
+    /// <summary>Queues messages that should be sent together.</summary>
     /// <param name="receiver">The receiver.</param>
-    /// <param name="messages">The messages, in order; the memory is lent for the call.</param>
+    /// <param name="messages">The messages in order. The span is valid only during the call.</param>
     void Send(NodeId receiver, ReadOnlySpan<PeerMessage> messages)
     {
         foreach (PeerMessage message in messages)
@@ -32,29 +32,27 @@ public interface ITransport : IAsyncDisposable
         }
     }
 
-    /// <summary>Says which nodes belong to the cluster from now on, and where they are. Before the first call it is
-    /// those that the transport was made with.</summary>
-    /// <param name="members">All of them, this node among them or not; not changed afterwards.</param>
-    /// <remarks>
-    /// Called on executors, one call at a time, also before the start; never blocks or throws. A node that isn't named
-    /// any more still gets what was handed over before. Messages of a node that was never named are received too, and
-    /// it can be sent answers while it is connected: this node may be the one that lags.
-    /// </remarks>
+    /// <summary>Replaces the cluster's members and their addresses. Until the first call, use those with which the
+    /// transport was created.</summary>
+    /// <param name="members">All members, which may exclude this node. The list does not change afterwards.</param>
+    /// <remarks>Calls are sequential, may precede the start, and must not block or throw. Still deliver queued messages
+    /// to a removed node. Also accept messages from unknown nodes of the cluster, and send replies while they are
+    /// connected, because this node's membership may be out of date.</remarks>
     void SetMembers(IReadOnlyList<ClusterMember> members);
 
     /// <summary>Gets the protocol version agreed with a peer. The host sends it no message of a later
     /// version.</summary>
     /// <param name="peer">The peer. For this node's own id, return <see cref="PeerMessageCodec.VersionMax"/>;
     /// otherwise the cluster never finishes an upgrade.</param>
-    /// <returns>The version from <see cref="PeerHandshake.Judge"/>; <see cref="PeerMessageCodec.Version"/> if it is
-    /// not known.</returns>
+    /// <returns>The lower of the two nodes' <see cref="PeerMessageCodec.VersionMax"/>;
+    /// <see cref="PeerMessageCodec.Version"/> if it is not known.</returns>
     /// <remarks>Called on executors; never blocks or throws.</remarks>
     int ProtocolVersionOf(NodeId peer);
 
-    /// <summary>Gets whether messages to a peer can leave. While they cannot, the host holds back writes that it would
-    /// forward to that peer.</summary>
+    /// <summary>Gets whether a peer is connected. While it is not, the host holds back the writes that it would forward
+    /// to that peer.</summary>
     /// <param name="peer">The peer.</param>
-    /// <returns>True if it is not known.</returns>
+    /// <returns>True if the state is unknown.</returns>
     /// <remarks>Called on executors; never blocks or throws.</remarks>
     bool IsConnectedTo(NodeId peer) => true;
 }
@@ -68,9 +66,9 @@ public interface ITransportHandler
     /// <param name="message">The message.</param>
     void Received(NodeId from, PeerMessage message);
 
-    /// <summary>Messages arrived that are best handled together; otherwise as one after the other.</summary>
+    /// <summary>Messages arrived that should be handled together.</summary>
     /// <param name="from">The sender.</param>
-    /// <param name="messages">The messages, in order; the memory is lent for the call.</param>
+    /// <param name="messages">The messages in order. The span is valid only during the call.</param>
     void Received(NodeId from, ReadOnlySpan<PeerMessage> messages)
     {
         foreach (PeerMessage message in messages)
@@ -79,12 +77,12 @@ public interface ITransportHandler
         }
     }
 
-    /// <summary>The way to a peer broke: what was on it may be lost.</summary>
+    /// <summary>The connection to a peer broke. Messages in flight may be lost.</summary>
     /// <param name="peer">The peer.</param>
     void Disconnected(NodeId peer);
 
-    /// <summary>A peer closed a connection over which it sent: most likely its process is gone. What was on the way to
-    /// it may be lost too.</summary>
+    /// <summary>A peer closed its connection to this node, probably because its process ended. Messages in flight to it
+    /// may be lost too.</summary>
     /// <param name="peer">The peer.</param>
     void Closed(NodeId peer) => Disconnected(peer);
 }

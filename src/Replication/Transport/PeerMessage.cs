@@ -5,7 +5,8 @@ using Replication.Raft.Quorums;
 
 namespace Replication.Hosting;
 
-/// <summary>A message between two nodes, for one group.</summary>
+/// <summary>A message between two nodes, for one group. A transport encodes it with
+/// <see cref="PeerMessageCodec"/>.</summary>
 public abstract class PeerMessage
 {
     private protected PeerMessage(GroupId group)
@@ -16,8 +17,8 @@ public abstract class PeerMessage
     /// <summary>Gets the group.</summary>
     public GroupId Group { get; }
 
-    /// <summary>Gets whether the message carries payloads and so must not delay others: entries, forwarded
-    /// proposals and chunks of snapshots.</summary>
+    /// <summary>Gets whether it carries entries, forwarded writes or snapshot data. Queue such messages separately, so
+    /// that they do not delay votes and heartbeats.</summary>
     public abstract bool IsBulk { get; }
 
     /// <summary>Gets about how many bytes it takes on the wire.</summary>

@@ -7,14 +7,7 @@ using Replication.Transport;
 
 namespace Replication.Hosting;
 
-/// <summary>The MessagePack form of peer messages.</summary>
-/// <remarks>
-/// A message is one array: its kind, the group, then the fields of the kind in fixed order and number. A message of the
-/// core
-/// has sender, receiver and term first. Entries are an array of [term, kind, timestamp, payload]; their indexes follow
-/// from
-/// PrevLogId. Callable from any thread.
-/// </remarks>
+/// <summary>Encodes and decodes peer messages as MessagePack. Thread-safe.</summary>
 public static class PeerMessageCodec
 {
     /// <summary>The oldest supported protocol version; peers agree on one at the handshake.</summary>
@@ -23,10 +16,8 @@ public static class PeerMessageCodec
     /// <summary>Gets the newest protocol version.</summary>
     public static int VersionMax => FormatLevels.Rows[^1].Protocol;
 
-    /// <summary>Writes a message.</summary>
-    /// <param name="message">The message.</param>
-    /// <param name="destination">Where to.</param>
-    /// <exception cref="ArgumentException">The entries beside an AppendEntries are not those that it names.</exception>
+    /// <summary>Encodes a message.</summary>
+    /// <exception cref="ArgumentException">An AppendEntries does not have the entries of its range.</exception>
     public static void Write(PeerMessage message, IBufferWriter<byte> destination)
     {
         ArgumentNullException.ThrowIfNull(message);
@@ -36,12 +27,10 @@ public static class PeerMessageCodec
         writer.Flush();
     }
 
-    /// <summary>Reads a message.</summary>
+    /// <summary>Decodes a message.</summary>
     /// <param name="source">Exactly one message. Payloads are copied out of it.</param>
     /// <returns>The message.</returns>
-    /// <exception cref="MalformedMessageException">The bytes are not a message of this version. What was allocated
-    /// until then is
-    /// a small multiple of the source's length at most.</exception>
+    /// <exception cref="MalformedMessageException">The bytes are not a message of a supported version.</exception>
     public static PeerMessage Read(ReadOnlySequence<byte> source)
     {
         try

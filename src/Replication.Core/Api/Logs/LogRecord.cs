@@ -31,7 +31,7 @@ public readonly record struct LogRecord
     public LogCursor Cursor => new(HistoryId, Position, Timestamp);
 }
 
-/// <summary>How an append or a trim ended.</summary>
+/// <summary>The result of an append or a trim.</summary>
 public readonly record struct LogAppendResult
 {
     /// <summary>Gets the outcome.</summary>
@@ -43,21 +43,21 @@ public readonly record struct LogAppendResult
     /// <summary>Gets more about a failure, such as a refused connection or a silent standby; or null.</summary>
     public string? Detail { get; internal init; }
 
-    /// <summary>Gets the leader as far as known; none if not.</summary>
+    /// <summary>Gets the leader that the responding node knows; <c>NodeId.None</c> if it knows none.</summary>
     public NodeId Leader { get; init; }
 
-    /// <summary>Gets the entry: where it was committed, or, if indeterminate, where it may stand (zero if
-    /// unknown).</summary>
+    /// <summary>Gets the write's entry in the Raft log. For an indeterminate write, it is the entry that may commit, or
+    /// zero if unknown.</summary>
     public LogId Id { get; init; }
 
-    /// <summary>Gets on how many nodes that may lead the entry was known to be durable when it was answered, if
-    /// committed; 0 if the node that answered did not lead any more.</summary>
+    /// <summary>Gets how many voters with data had flushed a committed write when it was acknowledged; 0 if the
+    /// responding node was no longer the leader.</summary>
     public int DataCopies { get; init; }
 
     /// <inheritdoc cref="TransactionResult.Durability"/>
     public WriteDurability Durability { get; init; }
 
-    /// <summary>Gets the record's position if committed; for a trim the first position kept.</summary>
+    /// <summary>Gets the record's position if it was committed. For a trim, it is the first position kept.</summary>
     public long Position { get; init; }
 
     /// <summary>Gets the log's history id, for a batch that was committed or whose condition failed.</summary>

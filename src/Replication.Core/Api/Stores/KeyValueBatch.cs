@@ -2,10 +2,10 @@ using Replication.Raft.Primitives;
 
 namespace Replication;
 
-/// <summary>Operations and conditions over the keys of one group, executed as one: all conditions hold and all
-/// operations take effect, or nothing does.</summary>
-/// <remarks>Conditions and operations are executed in the order added; an operation sees those before it. Not
-/// thread-safe. Keys and values are copied by the call that sends the batch, not before.</remarks>
+/// <summary>Operations and conditions that execute atomically: if any condition fails, nothing changes. Not
+/// thread-safe.</summary>
+/// <remarks>They execute in the order added, and each sees the effects of earlier ones. Keys and values are copied only
+/// when the batch is sent, so leave them unchanged until then.</remarks>
 public sealed class KeyValueBatch
 {
     private readonly List<KeyValueOperation> _operations;
@@ -16,9 +16,9 @@ public sealed class KeyValueBatch
     {
     }
 
-    /// <summary>Creates an empty batch that need not grow while it is filled.</summary>
-    /// <param name="capacity">How many operations and conditions are expected, 0 or more; no limit to them.</param>
-    /// <exception cref="ArgumentOutOfRangeException">It is negative.</exception>
+    /// <summary>Creates an empty batch with space for a number of operations and conditions. It grows beyond that if
+    /// needed.</summary>
+    /// <exception cref="ArgumentOutOfRangeException">The capacity is negative.</exception>
     public KeyValueBatch(int capacity) => _operations = new List<KeyValueOperation>(capacity);
 
     /// <summary>Gets the conditions and operations added so far, in order.</summary>
@@ -36,7 +36,7 @@ public sealed class KeyValueBatch
     public KeyValueBatch Put(ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> value) =>
         Add(new KeyValueOperation(KeyValueOperationKind.Put, key) { Value = value });
 
-    /// <summary>Removes a key; nothing happens if it is not there.</summary>
+    /// <summary>Removes a key if it exists.</summary>
     /// <param name="key">The key.</param>
     /// <returns>This batch.</returns>
     public KeyValueBatch Delete(ReadOnlyMemory<byte> key) =>
@@ -49,21 +49,21 @@ public sealed class KeyValueBatch
     public KeyValueBatch Append(ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> suffix) =>
         Add(new KeyValueOperation(KeyValueOperationKind.Append, key) { Value = suffix });
 
-    /// <summary>Demands that a key holds exactly a value.</summary>
+    /// <summary>Requires that a key has exactly a value.</summary>
     /// <param name="key">The key.</param>
-    /// <param name="value">The value. Null or default memory demands that the key is absent, and an empty array
-    /// demands an empty value.</param>
+    /// <param name="value">The value. Null or default memory requires that the key is absent, and an empty array
+    /// requires an empty value.</param>
     /// <returns>This batch.</returns>
     public KeyValueBatch RequireValue(ReadOnlyMemory<byte> key, ReadOnlyMemory<byte>? value) =>
         Add(OptionalValue.Of(value) is { } expected
             ? new KeyValueOperation(KeyValueOperationKind.RequireValue, key) { Value = expected }
             : new KeyValueOperation(KeyValueOperationKind.RequireAbsent, key));
 
-    /// <summary>Demands that a key has not been written since a read.</summary>
+    /// <summary>Requires that a key has not been written since a read.</summary>
     /// <remarks>A version is the log index of the write until the store changes its primary, is recovered or begins
     /// another epoch. Earlier versions then fail, so read again.</remarks>
     /// <param name="key">The key.</param>
-    /// <param name="version">The version that was read; zero demands that the key is not there.</param>
+    /// <param name="version">The version that was read; zero requires that the key is absent.</param>
     /// <returns>This batch.</returns>
     public KeyValueBatch RequireVersion(ReadOnlyMemory<byte> key, LogIndex version) =>
         Add(new KeyValueOperation(KeyValueOperationKind.RequireVersion, key) { Version = version });
@@ -94,7 +94,8 @@ public sealed class KeyValueBatch
     }
 }
 
-/// <summary>What an operation of a batch does, or a condition demands. The numbers are those of log and wire.</summary>
+/// <summary>The kind of an operation or condition in a batch. The numbers are part of the log and wire
+/// formats.</summary>
 public enum KeyValueOperationKind : byte
 {
     /// <summary>Reads a key.</summary>
@@ -109,13 +110,13 @@ public enum KeyValueOperationKind : byte
     /// <summary>Adds bytes at the end of a value.</summary>
     Append = 4,
 
-    /// <summary>Demands that a key holds exactly a value.</summary>
+    /// <summary>Requires that a key has exactly a value.</summary>
     RequireValue = 5,
 
-    /// <summary>Demands that a key is not there.</summary>
+    /// <summary>Requires that a key is absent.</summary>
     RequireAbsent = 6,
 
-    /// <summary>Demands that a key was last written by a certain entry.</summary>
+    /// <summary>Requires that a key has a version.</summary>
     RequireVersion = 7,
 }
 

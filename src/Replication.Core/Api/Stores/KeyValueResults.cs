@@ -3,26 +3,26 @@ using Replication.Raft.Primitives;
 
 namespace Replication;
 
-/// <summary>The answer to a read of one key, with what was really served.</summary>
+/// <summary>The result of reading one key.</summary>
 public readonly record struct KeyValueReadResult
 {
-    /// <summary>Gets whether the key is there.</summary>
+    /// <summary>Gets whether the key exists.</summary>
     public bool Found { get; init; }
 
-    /// <summary>Gets the value; empty if the key is not there.</summary>
+    /// <summary>Gets the value; empty if the key is absent.</summary>
     public ReadOnlyMemory<byte> Value { get => Found ? OptionalValue.Present(field) : default; init; }
 
     /// <summary>Gets what identifies the key's last write for <see cref="KeyValueBatch.RequireVersion"/>; zero if the
-    /// key is not there.</summary>
+    /// key is absent.</summary>
     public LogIndex Version { get; init; }
 
-    /// <summary>Gets the level at which the answer was served.</summary>
+    /// <summary>Gets the level at which the read was served.</summary>
     public ReadLevel Level { get; init; }
 
-    /// <summary>Gets the last entry applied in the state that answered.</summary>
+    /// <summary>Gets the last Raft entry that the state included.</summary>
     public LogId AppliedId { get; init; }
 
-    /// <summary>Gets the node that answered.</summary>
+    /// <summary>Gets the node that responded.</summary>
     public NodeId Node { get; init; }
 
     /// <summary>Gets the revision that created the key.</summary>
@@ -68,7 +68,7 @@ public readonly record struct KeyValueReadResult
     }
 }
 
-/// <summary>How a write of the store ended.</summary>
+/// <summary>The result of a put, delete, compare-and-set, append or batch.</summary>
 public readonly record struct KeyValueWriteResult
 {
     /// <summary>Gets the outcome.</summary>
@@ -80,26 +80,25 @@ public readonly record struct KeyValueWriteResult
     /// <summary>Gets more about a failure, such as a refused connection or a silent standby; or null.</summary>
     public string? Detail => (Operations as NoResults<KeyValueOperationResult>)?.Detail;
 
-    /// <summary>Gets the leader as far as known; none if not.</summary>
+    /// <summary>Gets the leader that the responding node knows; <c>NodeId.None</c> if it knows none.</summary>
     public NodeId Leader { get; init; }
 
-    /// <summary>Gets the entry: where it was committed, or, if indeterminate, where it may stand (zero if
-    /// unknown).</summary>
+    /// <summary>Gets the write's entry in the Raft log. For an indeterminate write, it is the entry that may commit, or
+    /// zero if unknown.</summary>
     /// <remarks>Concurrent puts of different keys may share an entry, unless they have request ids.</remarks>
     public LogId Id { get; init; }
 
-    /// <summary>Gets on how many nodes that may lead the entry was known to be durable when it was answered, if
-    /// committed; 0 if the node that answered did not lead any more.</summary>
+    /// <summary>Gets how many voters with data had flushed a committed write when it was acknowledged; 0 if the
+    /// responding node was no longer the leader.</summary>
     public int DataCopies { get; init; }
 
     /// <summary>Gets the result of each operation of a batch, in order; empty unless committed.</summary>
     public IReadOnlyList<KeyValueOperationResult> Operations { get; init; }
 
-    /// <summary>Gets, if a condition failed, the position of the first operation or condition that failed in the batch;
-    /// otherwise -1.</summary>
+    /// <summary>Gets the index in the batch of the first operation or condition that failed; -1 if none did.</summary>
     public int FailedAt { get; init; }
 
-    /// <summary>Gets, if a condition failed, of what kind it was.</summary>
+    /// <summary>Gets why the outcome is ConditionFailed; otherwise <see cref="KeyValueFailure.None"/>.</summary>
     public KeyValueFailure Failure { get; init; }
 
     /// <summary>Gets the position of the store after the write, if it committed or its condition failed.</summary>
@@ -121,7 +120,7 @@ public readonly record struct KeyValueWriteResult
 /// <summary>Why a committed batch changed nothing.</summary>
 public enum KeyValueFailure
 {
-    /// <summary>It did what it should, or was not committed.</summary>
+    /// <summary>The batch took effect, or was not committed.</summary>
     None = 0,
 
     /// <summary>A condition of the batch did not hold.</summary>
@@ -137,7 +136,7 @@ public enum KeyValueFailure
 /// <summary>What one operation of a batch saw or did.</summary>
 public readonly record struct KeyValueOperationResult
 {
-    /// <summary>Gets whether the key was there before a delete or at a get.</summary>
+    /// <summary>Gets whether the key of a get or delete existed.</summary>
     public bool Found { get; init; }
 
     /// <summary>Gets the value that a get saw; otherwise empty.</summary>

@@ -163,16 +163,17 @@ public readonly record struct ReadConsistency
     }
 }
 
-/// <summary>The names of the levels.</summary>
+/// <summary>The level of a <see cref="ReadConsistency"/>, without its arguments.</summary>
 public enum ReadLevel
 {
-    /// <summary>Single copy, real time.</summary>
+    /// <summary>Sees every write acknowledged before the read began.</summary>
     Linearizable = 0,
 
-    /// <summary>Single copy, real time, while clocks keep to their bound.</summary>
+    /// <summary>Sees the same as <see cref="Linearizable"/>, provided that clock drift stays within its
+    /// bound.</summary>
     LeaseLinearizable = 1,
 
-    /// <summary>A committed prefix of bounded age.</summary>
+    /// <summary>Sees every write acknowledged at least a given time before the read began.</summary>
     BoundedStaleness = 2,
 
     /// <summary>Exactly the state at a revision or timestamp.</summary>
@@ -181,9 +182,9 @@ public enum ReadLevel
     /// <summary>A committed prefix that includes what a session has written and read.</summary>
     Session = 4,
 
-    /// <summary>Some committed prefix.</summary>
+    /// <summary>Sees the state after some prefix of the committed writes, however old.</summary>
     ConsistentPrefix = 5,
 
-    /// <summary>Some committed value.</summary>
+    /// <summary>Sees some committed value, however old.</summary>
     Eventual = 6,
 }

@@ -5,7 +5,7 @@ using Replication.Raft.Primitives;
 
 namespace Replication;
 
-/// <summary>How a transaction ended.</summary>
+/// <summary>The result of a transaction.</summary>
 public sealed record TransactionResult
 {
     /// <summary>Gets the outcome: Committed if either branch ran, otherwise Rejected or Indeterminate.</summary>

@@ -2,19 +2,11 @@ using Replication.Errors;
 
 namespace Replication.Hosting;
 
-/// <summary>
-/// The files of one node, as far as durability needs to see them. Paths are relative to the file system's root, with
-/// '/' between parts.
-/// </summary>
-/// <remarks>
-/// Callable from any thread. Every failure is a <see cref="StorageFailedException"/> that names the operation, the path
-/// and the
-/// system's error; after a failed sync nothing about the file may be trusted. The directory entry of a created, renamed
-/// or deleted
-/// file is durable only after <see cref="SyncDirectory"/>. If the inner exception is the framework's for denied
-/// access, or for a lack of descriptors or memory, a running node repeats the call. It never repeats a file's write or
-/// sync.
-/// </remarks>
+/// <summary>The file operations that a node needs. Paths are relative to the root, with '/' as the separator.</summary>
+/// <remarks>Implementations must be thread-safe, and report every failure as a <see cref="StorageFailedException"/>
+/// with the operation, the path and the system's error. Creating, renaming or deleting a file is durable only after
+/// <see cref="SyncDirectory"/>. After a failed sync, the file's contents are undefined. A running node retries a call
+/// whose inner exception reports denied access or a lack of descriptors or memory, but never a write or sync.</remarks>
 public interface IFileSystem
 {
     /// <summary>Opens a file for positioned reads and writes.</summary>
@@ -44,16 +36,16 @@ public interface IFileSystem
     /// <param name="path">The file.</param>
     void Delete(string path);
 
-    /// <summary>Deletes a directory with all that is in it; nothing happens if it is not there.</summary>
+    /// <summary>Deletes a directory with its contents, if it exists.</summary>
     /// <param name="directory">The directory; not the root.</param>
-    /// <remarks>Until the directory above it is synced a crash may leave any part of it.</remarks>
+    /// <remarks>Until its parent is synced, a crash may leave any part of it.</remarks>
     void DeleteDirectory(string directory);
 
     /// <summary>Makes the directory's entries durable.</summary>
     /// <param name="directory">The directory; empty for the root.</param>
     void SyncDirectory(string directory);
 
-    /// <summary>Takes an exclusive lock that dies with the process.</summary>
+    /// <summary>Takes an exclusive lock, which is released when the process ends.</summary>
     /// <param name="path">The lock file; created if needed.</param>
     /// <returns>The lock; disposing releases it.</returns>
     /// <exception cref="DataDirectoryException">Another process or host holds it.</exception>
@@ -71,46 +63,38 @@ public interface IFileSystem
     internal bool TryLink(string source, string target) => false;
 }
 
-/// <summary>An open file.</summary>
-/// <remarks>
-/// Reads may run at the same time as anything; writes, syncs and length changes have one caller at a time.
-/// </remarks>
+/// <summary>An open file of an <see cref="IFileSystem"/>.</summary>
+/// <remarks>Reads may be concurrent with any call. Writes, syncs and changes of length are sequential.</remarks>
 public interface IFile : IDisposable
 {
     /// <summary>Gets the length in bytes.</summary>
     long Length { get; }
 
-    /// <summary>Reads at a position.</summary>
-    /// <param name="offset">Where, in bytes.</param>
-    /// <param name="destination">Where to.</param>
-    /// <returns>How many bytes were read; less than asked only at the end of the file.</returns>
+    /// <summary>Reads bytes at an offset.</summary>
+    /// <returns>The number of bytes read, which is less than requested only at the end of the file.</returns>
     int Read(long offset, Span<byte> destination);
 
-    /// <summary>Writes at a position, growing the file if needed. Not durable before <see cref="Sync"/>.</summary>
-    /// <param name="offset">Where, in bytes.</param>
-    /// <param name="source">What.</param>
+    /// <summary>Writes bytes at an offset, and grows the file if needed. They are durable after
+    /// <see cref="Sync"/>.</summary>
     void Write(long offset, ReadOnlySpan<byte> source);
 
-    /// <summary>Does as <see cref="Write"/> for bytes that are synced soon and seldom read: memory need not keep them.
-    /// Not durable before <see cref="Sync"/> either.</summary>
-    /// <param name="offset">Where, in bytes.</param>
-    /// <param name="source">What.</param>
-    /// <remarks><see cref="PhysicalFileSystem"/> writes whole pages of 4 KiB past the page cache (O_DIRECT) where Linux
-    /// x64 says that it works; the call then waits for the disk.</remarks>
+    /// <summary>Like <see cref="Write"/>, for bytes that are synced soon and seldom read, and so need not be
+    /// cached.</summary>
+    /// <remarks>On Linux x64, <see cref="PhysicalFileSystem"/> writes whole pages of 4 KiB with O_DIRECT where that is
+    /// supported. The call then waits for the disk.</remarks>
     void WriteDirect(long offset, ReadOnlySpan<byte> source) => Write(offset, source);
 
-    /// <summary>Makes everything written so far, and the length, durable.</summary>
-    /// <remarks>For <see cref="IRecordLog.BeginFlush"/> also what other handles of the file wrote, while they
-    /// go on to write and sync; a failure must then be told to each handle that is open, as Linux does.</remarks>
+    /// <summary>Makes all earlier writes and the length durable.</summary>
+    /// <remarks>For <c>IRecordLog.BeginFlush</c>, it must also cover concurrent writes through other handles of
+    /// the file, and a failure must be reported to every open handle, as on Linux.</remarks>
     void Sync();
 
-    /// <summary>Forgets what memory keeps of the file, so that later reads see the disk; what waits for a sync
-    /// stays.</summary>
-    /// <remarks>After a failed sync memory may hold bytes that count as written though the disk never got them: the
-    /// next process must not take them for durable. Only Linux is told; elsewhere nothing happens.</remarks>
+    /// <summary>Evicts the file's clean pages from the cache, so that later reads see the disk.</summary>
+    /// <remarks>After a failed sync, the cache may have bytes that never reached the disk, and the next process must
+    /// not read them. <see cref="PhysicalFileSystem"/> implements this only on Linux.</remarks>
     void DropCache();
 
-    /// <summary>Sets the length: cuts, or grows with zeros.</summary>
+    /// <summary>Truncates the file, or extends it with zeros.</summary>
     /// <param name="length">The new length in bytes.</param>
     void SetLength(long length);
 }

@@ -5,13 +5,9 @@ using Replication.Storage.Files.Shell;
 
 namespace Replication.Hosting;
 
-/// <summary>The files below a directory of this machine's disk.</summary>
-/// <remarks>
-/// Syncs by the system's own calls (fdatasync, fsync of directories; the like on macOS and Windows), because the
-/// framework's flush hides
-/// their errors. On Unix, what it creates is closed to other users, except for the group.
-/// Callable from any thread.
-/// </remarks>
+/// <summary>The files below a directory of the local disk. Thread-safe.</summary>
+/// <remarks>It syncs through system calls such as fdatasync, because the framework's flush hides their errors. On Unix,
+/// only the owner and the group can access the files that it creates.</remarks>
 public sealed class PhysicalFileSystem : IFileSystem
 {
     private const int SharingViolation = 32;
@@ -21,7 +17,7 @@ public sealed class PhysicalFileSystem : IFileSystem
 
     private readonly string _root;
 
-    /// <summary>Creates a view on a directory; creates the directory, durably, if it isn't there.</summary>
+    /// <summary>Opens a directory, and durably creates it if it does not exist.</summary>
     /// <param name="root">The directory.</param>
     /// <exception cref="StorageFailedException">It can't be created.</exception>
     public PhysicalFileSystem(string root)

@@ -4,12 +4,13 @@ using Replication.Raft.Primitives;
 
 namespace Replication.Hosting;
 
-/// <summary>A node of a cluster, and where it is.</summary>
+/// <summary>A node of a cluster, with its address.</summary>
 /// <param name="NodeId">The node.</param>
 /// <param name="Address">
 /// Where it is reached, for example <c>https://node1.example:5001</c>; may be overridden per node by configuration.
 /// </param>
-/// <param name="Priority">Who should lead: higher is preferred; 0 only when nobody else can. The default is 1.</param>
+/// <param name="Priority">Nodes with a higher priority are preferred as leaders. One with 0 leads only if no other
+/// can.</param>
 public sealed record ClusterMember(NodeId NodeId, Uri Address, int Priority = 1)
 {
     /// <summary>Gets the region that it is in, for <see cref="CopyRule"/> and
@@ -17,9 +18,8 @@ public sealed record ClusterMember(NodeId NodeId, Uri Address, int Priority = 1)
     /// <value>Empty by default. At most 128 characters.</value>
     public string Region { get; init; } = string.Empty;
 
-    /// <summary>Gets whether it votes without holding any data, and never leads: of all groups that it belongs
-    /// to.</summary>
-    /// <value>False by default. It can't change in the life of a node.</value>
+    /// <summary>Gets whether it is a witness in all its groups: it votes, but holds no data and never leads.</summary>
+    /// <value>False by default. It cannot change later.</value>
     public bool IsWitness { get; init; }
 
     /// <summary>How long an address may be: it must fit into the first message between nodes.</summary>

@@ -3,15 +3,13 @@ using Replication.Raft.Members;
 
 namespace Replication.Hosting;
 
-/// <summary>In which regions leaders should be: turns the priority of a member's region, and its own within that
-/// region, into the one priority that its groups go by.</summary>
-/// <remarks>
-/// Groups keep nothing but the result, a thousand times the region's priority plus the member's own. So use the same
-/// priorities wherever members are given: for the founders, and in every change of members. Immutable.
-/// </remarks>
+/// <summary>Places leaders in preferred regions, by combining a region's priority with each member's own.
+/// Immutable.</summary>
+/// <remarks>Groups store only the result: 1,000 times the region's priority, plus the member's. So use the same
+/// priorities for the founders and in every later change of members.</remarks>
 public sealed class RegionPriorities
 {
-    /// <summary>How high the priority of a region, and that of a member within it, is at most.</summary>
+    /// <summary>The highest priority of a region, or of a member within one.</summary>
     public const int PriorityMax = 999;
 
     private readonly SortedDictionary<string, int> _priorities = new(StringComparer.Ordinal);
@@ -42,12 +40,12 @@ public sealed class RegionPriorities
         }
     }
 
-    /// <summary>Ranks members by their regions first, and by their own priorities within a region.</summary>
+    /// <summary>Ranks members by their regions first, and then by their own priorities.</summary>
     /// <param name="members">The members, each with its own priority, from 0 to <see cref="PriorityMax"/>.</param>
-    /// <returns>The same members with the priorities for their groups. Priority 0 stays 0 in any region: such a member
-    /// leads only when nobody else can. A witness never leads, and stays as it is.</returns>
-    /// <exception cref="ArgumentException">A member with data is in none of the regions, or its priority is out of
-    /// bounds, as that of one that was ranked already may be.</exception>
+    /// <returns>The members with the combined priorities. Witnesses and members with priority 0 are
+    /// unchanged.</returns>
+    /// <exception cref="ArgumentException">A member with data is in an unknown region, or its priority is out of range,
+    /// as after ranking it twice.</exception>
     public IReadOnlyList<ClusterMember> Rank(IEnumerable<ClusterMember> members)
     {
         ArgumentNullException.ThrowIfNull(members);

@@ -5,17 +5,13 @@ namespace Replication.Testing.Checkers;
 /// <summary>Checks that increments are executed exactly once.</summary>
 public static class CounterCheck
 {
-    /// <summary>Checks that each read of a counter counts every increment acknowledged before it once, and none
-    /// twice.</summary>
+    /// <summary>Checks that each read of a counter includes every earlier acknowledged increment exactly once.
+    /// Thread-safe.</summary>
     /// <param name="history">Operations "increment" with the amount as the value, 1 if there is none, and "read" with
     /// the sum as the result; keys are checked one by one. An acknowledged increment may hold the sum after it.</param>
     /// <returns>The verdict, which names the operations; unknown if no read began after all increments had
     /// completed, or if there are other operations.</returns>
-    /// <remarks>
-    /// After the last increment the sum is that of the acknowledged ones and of some of unknown outcome. Which of those
-    /// can't be told, so a lost increment may hide behind one of unknown outcome: keep those few. Safe to call from
-    /// several threads.
-    /// </remarks>
+    /// <remarks>An increment with an unknown outcome can hide a lost one, so keep those few.</remarks>
     public static Verdict ExactlyOnce(History history)
     {
         ArgumentNullException.ThrowIfNull(history);

@@ -4,23 +4,21 @@ using Replication.Testing.Histories;
 
 namespace Replication.Testing.Checkers;
 
-/// <summary>Checks whether the operations can be put into one order that keeps real time and that the model
-/// explains.</summary>
-/// <remarks>
-/// An operation that failed did not happen; one of unknown outcome happened at some time after its invocation or never.
-/// Time is the order of the events' indexes. May be used by several threads at once.
-/// </remarks>
+/// <summary>Checks that the operations have a sequential order that respects real time and satisfies a model.
+/// Thread-safe.</summary>
+/// <remarks>A failed operation had no effect. One with an unknown outcome took effect at some time after its
+/// invocation, or never. The indexes of the events define real time.</remarks>
 public static class LinearizabilityChecker
 {
     // Beyond this many operations of one register zones are tried first, which need less memory.
     private const int ZonesFirstFrom = 1_000_000;
 
-    /// <summary>Checks a history, object by object.</summary>
+    /// <summary>Checks each object of a history separately.</summary>
     /// <param name="history">The history.</param>
-    /// <param name="model">What an object does; <see cref="LinearizabilityModels"/> or your own.</param>
-    /// <param name="options">Initial value and caps; null for the defaults.</param>
-    /// <returns>Valid; invalid with a proof of the first object that breaks; unknown if no object was found invalid and
-    /// a cap was reached for one, or if no operation took effect for certain.</returns>
+    /// <param name="model">One of <see cref="LinearizabilityModels"/>, or your own.</param>
+    /// <param name="options">The initial value and the search limits; null for the defaults.</param>
+    /// <returns>Invalid with a counterexample for the first object that fails. Unknown if a search reached a limit, or
+    /// no operation is known to have taken effect.</returns>
     /// <exception cref="ArgumentException">The model has no such operation or initial value.</exception>
     public static Verdict Check(History history, Model model, LinearizabilityOptions? options = null)
     {

@@ -8,9 +8,9 @@ public static class LinearizabilityModels
     /// <summary>Gets a value: <c>read</c>, <c>write</c>. Null at first.</summary>
     public static Model Register { get; } = new RegisterModel(hasCas: false);
 
-    /// <summary>Gets a value: <c>read</c>, <c>write</c>, <c>cas</c> with <c>[from, to]</c>. Null at first.</summary>
-    /// <remarks>A cas that failed did not happen and says nothing. One that is ok with the result false was refused:
-    /// the value was another one.</remarks>
+    /// <summary>Gets a register with <c>read</c>, <c>write</c> and <c>cas</c>, whose argument is <c>[from, to]</c>. It
+    /// starts as null.</summary>
+    /// <remarks>A failed cas had no effect. A successful one with the result false found another value.</remarks>
     public static Model CasRegister { get; } = new RegisterModel(hasCas: true);
 
     /// <summary>Gets a list or text: <c>append</c> an item, <c>read</c> or <c>write</c> all. Empty at

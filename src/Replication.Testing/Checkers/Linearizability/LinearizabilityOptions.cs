@@ -2,8 +2,8 @@ using Replication.Testing.Histories;
 
 namespace Replication.Testing.Checkers;
 
-/// <summary>What a check of linearizability starts from and what it may spend.</summary>
-/// <remarks>A cap that is reached makes the verdict unknown, unless another object is not linearizable.</remarks>
+/// <summary>The initial value and the search limits of a linearizability check.</summary>
+/// <remarks>Reaching a limit makes the verdict unknown, unless another object is not linearizable.</remarks>
 public sealed class LinearizabilityOptions
 {
     /// <summary>Gets or sets the value that each object holds before the first operation.</summary>
@@ -19,8 +19,8 @@ public sealed class LinearizabilityOptions
     public long MemoryBytesMax { get; set; } = 1L << 30;
 
     /// <summary>Gets or sets how long a check may take.</summary>
-    /// <value>The default value is null, without end, so that equal histories give equal verdicts on every
-    /// machine.</value>
+    /// <value>The default value is null, for no limit, so that a verdict does not depend on the machine's
+    /// speed.</value>
     public TimeSpan? TimeMax { get; set; }
 
     /// <summary>Gets or sets the clock for <see cref="TimeMax"/>.</summary>

@@ -3,9 +3,9 @@ using Replication.Testing.Histories;
 
 namespace Replication.Testing.Checkers;
 
-/// <summary>What an object does when its operations come one after the other.</summary>
-/// <remarks>Derive from <see cref="Model{TState}"/>; the models that come with the library are in
-/// <see cref="LinearizabilityModels"/>. Models hold no state of a check and may be used by several threads.</remarks>
+/// <summary>The sequential specification of an object.</summary>
+/// <remarks>Derive from <see cref="Model{TState}"/>, or use one of <see cref="LinearizabilityModels"/>. A model must be
+/// stateless and thread-safe.</remarks>
 public abstract class Model
 {
     private protected Model()
@@ -15,9 +15,9 @@ public abstract class Model
     /// <summary>Gets the name, such as "cas-register".</summary>
     public abstract string Name { get; }
 
-    /// <summary>Tells to which object an operation belongs; objects are checked apart.</summary>
+    /// <summary>Gets the object to which an operation belongs. Objects are checked separately.</summary>
     /// <param name="operation">The operation.</param>
-    /// <returns>The object; by default the key. The same for all operations if the model spans keys.</returns>
+    /// <returns>The key, by default. Return a constant if operations span keys.</returns>
     /// <remarks>Sound because linearizability is local (Herlihy and Wing 1990, theorem 1).</remarks>
     public virtual HistoryValue PartitionOf(Operation operation)
     {

@@ -2,7 +2,7 @@ using Replication.Testing.Histories;
 
 namespace Replication.Testing.Checkers;
 
-/// <summary>What a model sees of an operation. Operations that are equal here are interchangeable.</summary>
+/// <summary>The part of an operation that a model sees. Equal operations are interchangeable.</summary>
 public readonly record struct ModelOperation
 {
     /// <summary>Initializes a new instance of the <see cref="ModelOperation"/> struct.</summary>
@@ -26,8 +26,8 @@ public readonly record struct ModelOperation
     /// <summary>Gets the argument.</summary>
     public HistoryValue Argument { get; }
 
-    /// <summary>Gets a value that indicates whether the client got an answer.</summary>
-    /// <value>False for an operation of unknown outcome: if it took effect, then with whatever result.</value>
+    /// <summary>Gets whether the client got a response.</summary>
+    /// <value>If false, the operation may have had any result.</value>
     public bool IsResultKnown { get; }
 
     /// <summary>Gets the result; null if it is not known.</summary>

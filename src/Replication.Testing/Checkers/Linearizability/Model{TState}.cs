@@ -3,8 +3,8 @@ using Replication.Testing.Histories;
 
 namespace Replication.Testing.Checkers;
 
-/// <summary>A model as a state machine of your own.</summary>
-/// <typeparam name="TState">A state: immutable, with an equality by content that is cheap to ask.</typeparam>
+/// <summary>The base class of your own model, which is written as a state machine.</summary>
+/// <typeparam name="TState">The state. It must be immutable, with a cheap equality by content.</typeparam>
 /// <example>
 /// A counter takes two methods: <see cref="Initial"/> gives 0; <see cref="TryApply"/> adds the argument of an "add",
 /// and of a "read" compares the result with the state if the result is known.
@@ -18,35 +18,34 @@ public abstract class Model<TState> : Model
     /// <exception cref="ArgumentException">The model has no such value.</exception>
     public abstract TState Initial(HistoryValue? initial);
 
-    /// <summary>Applies an operation, if it can have ended with this result in this state.</summary>
+    /// <summary>Applies an operation, if its result is possible in a state.</summary>
     /// <param name="state">The state before.</param>
-    /// <param name="operation">The operation; while its result is not known, any will do.</param>
-    /// <param name="after">The state after; of no meaning if the answer is false.</param>
-    /// <returns>Whether the operation is legal in the state. An operation of unknown outcome that could only have been
-    /// refused may be called illegal: that it never happened is considered anyway.</returns>
+    /// <param name="operation">The operation. If its result is unknown, accept any.</param>
+    /// <param name="after">The next state; ignored if the method returns false.</param>
+    /// <returns>Whether the operation is legal in the state. The checker also considers that an operation with an
+    /// unknown outcome never happened.</returns>
     /// <remarks>Deterministic and without side effects.</remarks>
     /// <exception cref="ArgumentException">The model has no such operation.</exception>
     public abstract bool TryApply(TState state, ModelOperation operation, out TState after);
 
-    /// <summary>Tells whether an operation leaves every state as it is in which it is legal.</summary>
+    /// <summary>Tells whether an operation never changes the state.</summary>
     /// <param name="operation">The operation.</param>
-    /// <returns>False if in doubt, as by default: a wrong true makes verdicts wrong. A right one makes checks faster
-    /// and proofs shorter.</returns>
+    /// <returns>False by default. A correct true makes checks faster, and a wrong one makes verdicts wrong.</returns>
     public virtual bool IsReadOnly(ModelOperation operation) => false;
 
-    /// <summary>Makes a test that rules out states from which some operation can never be explained.</summary>
-    /// <param name="operations">All operations of the object, but for those that failed.</param>
-    /// <returns>False for a state that no linearization of those with a known result passes through; null if the model
-    /// has no such test, as by default. It only makes checks faster.</returns>
+    /// <summary>Creates a filter that prunes the search. It is only an optimization.</summary>
+    /// <param name="operations">The object's operations, except failed ones.</param>
+    /// <returns>A function that returns false for a state through which no linearization passes; null, the default, for
+    /// none.</returns>
     public virtual Func<TState, bool>? LookAhead(IReadOnlyList<ModelOperation> operations) => null;
 
-    /// <summary>Makes a function that maps states which behave alike to one of them.</summary>
-    /// <param name="operations">All operations of the object, but for those that failed.</param>
-    /// <returns>A function such that the same of the operations, one after the other, are legal from a state and from
-    /// what it is mapped to; null if there is none, as by default. It only makes checks faster.</returns>
+    /// <summary>Creates a function that maps equivalent states to one of them. It is only an optimization.</summary>
+    /// <param name="operations">The object's operations, except failed ones.</param>
+    /// <returns>A function whose result allows the same sequences of these operations as its argument; null, the
+    /// default, for none.</returns>
     public virtual Func<TState, TState>? Simplify(IReadOnlyList<ModelOperation> operations) => null;
 
-    /// <summary>Writes a state for people to read.</summary>
+    /// <summary>Formats a state for a counterexample.</summary>
     /// <param name="state">The state.</param>
     /// <returns>One line.</returns>
     public virtual string Describe(TState state) => state.ToString() ?? "";

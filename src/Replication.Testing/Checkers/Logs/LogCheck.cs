@@ -13,12 +13,10 @@ namespace Replication.Testing.Checkers;
 /// </remarks>
 public static class LogCheck
 {
-    /// <summary>Checks that one position holds one value for everybody and forever, that polls skip and repeat nothing,
-    /// that acknowledged appends are neither lost nor doubled, that nothing was read which failed or which nobody
-    /// appended, and that the appends of a producer keep its order.</summary>
+    /// <summary>Checks that each position has one value, that polls skip and repeat nothing, and that appends keep
+    /// their producer's order. Each acknowledged append must appear once, and no failed one.</summary>
     /// <param name="history">The history.</param>
-    /// <returns>The verdict, which names the operations; unknown if nothing was both appended and read, or a value
-    /// isn't of the form above.</returns>
+    /// <returns>The verdict. It is unknown if nothing was both appended and read, or a value is malformed.</returns>
     public static Verdict Contiguity(History history)
     {
         ArgumentNullException.ThrowIfNull(history);

@@ -43,13 +43,12 @@ public static class SessionCheck
     public static Verdict MonotonicReads(History history, HistoryValue initial = default) =>
         Walk(history, initial, "Monotonic reads", SessionRules.OwnReads);
 
-    /// <summary>Checks that the writes of a session take effect in its order: who saw one misses none before
-    /// it.</summary>
+    /// <summary>Checks that a reader who sees a write also sees the earlier writes of its session.</summary>
     /// <inheritdoc cref="ReadYourWrites"/>
     public static Verdict MonotonicWrites(History history, HistoryValue initial = default) =>
         Walk(history, initial, "Monotonic writes", SessionRules.WritesBeforeWrites);
 
-    /// <summary>Checks that who saw a write misses nothing that its session had read before.</summary>
+    /// <summary>Checks that a reader who sees a write also sees what its session had read before it.</summary>
     /// <inheritdoc cref="ReadYourWrites"/>
     public static Verdict WritesFollowReads(History history, HistoryValue initial = default) =>
         Walk(history, initial, "Writes follow reads", SessionRules.ReadsBeforeWrites);
@@ -59,7 +58,7 @@ public static class SessionCheck
     public static Verdict Causal(History history, HistoryValue initial = default) =>
         Walk(history, initial, "Causal consistency", SessionRules.Causal);
 
-    /// <summary>Checks that each read of several keys saw them as some prefix of the log left them.</summary>
+    /// <summary>Checks that each read of several keys saw the state after some prefix of the log.</summary>
     /// <param name="history">The history; every write that took effect has a position.</param>
     /// <param name="isMonotonic">Whether the prefixes of a session must not become shorter.</param>
     /// <param name="initial">The value of a key never written; null always counts as that, too.</param>
@@ -69,7 +68,7 @@ public static class SessionCheck
         History history, bool isMonotonic = false, HistoryValue initial = default) =>
         Try(history, initial, versions => new PrefixWalk(versions, isMonotonic).Check(history));
 
-    /// <summary>Checks that no read misses a write that had been acknowledged too long, or too many of them.</summary>
+    /// <summary>Checks that each read misses only recent writes, within a bound on their age or number.</summary>
     /// <param name="history">The history.</param>
     /// <param name="bound">How stale a read may be.</param>
     /// <param name="initial">The value of a key never written; null always counts as that, too.</param>

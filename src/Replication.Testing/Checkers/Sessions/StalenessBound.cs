@@ -18,9 +18,8 @@ public sealed class StalenessBound
     /// <value>The default value is null: any number. Not negative.</value>
     public int? Writes { get; set; }
 
-    /// <summary>Gets or sets a value that indicates whether some read must have been stale.</summary>
-    /// <value>The default value is false. Where the faults of a run should have made replicas lag, a history without a
-    /// stale read shows nothing about the bound, and is unknown.</value>
+    /// <summary>Gets or sets whether the verdict is unknown unless some read was stale.</summary>
+    /// <value>The default value is false. Set it if the run's faults should have made replicas lag.</value>
     public bool NeedsStaleReads { get; set; }
 
     /// <summary>Reads a bound from the name of a consistency, such as bounded-staleness:5 or

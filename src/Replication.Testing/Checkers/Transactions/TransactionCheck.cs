@@ -3,14 +3,10 @@ using Replication.Testing.Histories;
 
 namespace Replication.Testing.Checkers;
 
-/// <summary>Checks histories of transactions against a consistency model, from outside: by what they read and
-/// wrote.</summary>
-/// <remarks>
-/// The method of Kingsbury and Alvaro, "Elle: Inferring Isolation Anomalies from Experimental Observations" (VLDB
-/// 2020): dependencies between transactions are inferred from unique values, and a cycle among them is an anomaly
-/// whose name tells which models it excludes. A valid verdict says that nothing was found: the method is sound, not
-/// complete. Safe to call from several threads.
-/// </remarks>
+/// <summary>Checks histories of transactions against a consistency model, by the values that they read and wrote.
+/// Thread-safe.</summary>
+/// <remarks>It infers dependencies from unique values, and reports cycles among them (Kingsbury and Alvaro, "Elle",
+/// VLDB 2020). Every reported anomaly is real, but a valid verdict does not prove that there is none.</remarks>
 public static class TransactionCheck
 {
     /// <summary>Gets the names of the consistency models, in ordinal order.</summary>

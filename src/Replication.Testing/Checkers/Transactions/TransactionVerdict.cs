@@ -11,13 +11,13 @@ public sealed record TransactionVerdict
         ExcludedModels = excludedModels;
     }
 
-    /// <summary>Gets whether the history keeps the model that was asked for, and the proof if it doesn't.</summary>
+    /// <summary>Gets whether the history satisfies the requested model, with a counterexample if it does not.</summary>
     public Verdict Verdict { get; }
 
-    /// <summary>Gets the names of the anomalies found which the model forbids, in ordinal order.</summary>
-    /// <value>Adya's names, such as G0 or G-single-item, with -process or -realtime where the order of a client or of
-    /// real time is part of the contradiction; "PL-2-cycle-exists" and its like where a cycle is proven and none was
-    /// named that says as much; "cycle-search-timeout" where the search for cycles to show was given up.</value>
+    /// <summary>Gets the names of the anomalies that were found and that the model forbids, in ordinal order.</summary>
+    /// <value>Adya's names, such as G0 or G-single-item. The suffix -process or -realtime marks a cycle that includes
+    /// that order. A name such as PL-2-cycle-exists means a cycle without an example, and cycle-search-timeout a search
+    /// that reached its limit.</value>
     public IReadOnlyList<string> Anomalies { get; }
 
     /// <summary>Gets the weakest consistency models that the anomalies exclude, in ordinal order.</summary>

@@ -3,14 +3,14 @@ using Replication.Testing.Histories;
 
 namespace Replication.Testing.Checkers;
 
-/// <summary>Tells a history that shows something from one in which nothing could go wrong.</summary>
-/// <remarks>Join its verdict with those of the other checkers by <see cref="Verdict.All"/>: a good result of a run that
-/// did nothing becomes unknown, a violation stays one.</remarks>
+/// <summary>Checks that a history has enough successes, overlap and faults to be a meaningful test.</summary>
+/// <remarks>Combine its verdict with those of other checkers through <see cref="Verdict.All"/>. A valid verdict on an
+/// idle run then becomes unknown.</remarks>
 public static class VacuityChecker
 {
-    /// <summary>Checks that enough happened.</summary>
+    /// <summary>Checks a history against the thresholds.</summary>
     /// <param name="history">The history.</param>
-    /// <param name="options">What is enough; null for the defaults.</param>
+    /// <param name="options">The thresholds; null for the defaults.</param>
     /// <returns>Valid or unknown; never invalid.</returns>
     public static Verdict Check(History history, VacuityOptions? options = null)
     {

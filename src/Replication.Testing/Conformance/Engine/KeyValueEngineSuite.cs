@@ -11,11 +11,9 @@ using Replication.Testing.Simulation;
 
 namespace Replication.Testing.Conformance;
 
-/// <summary>What every <see cref="IKeyValueEngine"/> promises, whatever it is made of.</summary>
-/// <remarks>
-/// The disk is in memory or simulated; engines are opened with a version window of 60 ms, a cache of 2,000 bytes and a
-/// dead ratio of 0.3, so that little fills them. One case reads on another thread; all take seconds.
-/// </remarks>
+/// <summary>Checks the contract of <see cref="IKeyValueEngine"/>.</summary>
+/// <remarks>It uses in-memory and simulated disks. Engines get a version window of 60 ms, a cache of 2,000 bytes and a
+/// dead ratio of 0.3. One case reads on another thread.</remarks>
 public sealed class KeyValueEngineSuite : ConformanceSuite
 {
     private const int Window = 60;
@@ -25,13 +23,12 @@ public sealed class KeyValueEngineSuite : ConformanceSuite
     private readonly IRecordLogFactory? _records;
     private readonly int _recordBytesMax;
 
-    /// <summary>Initializes a new instance of the <see cref="KeyValueEngineSuite"/> class.</summary>
-    /// <param name="factory">Opens the engines under test. One with files of a few KiB shows more: it goes on to the
-    /// next one and gives old ones up.</param>
-    /// <param name="records">Opens the record logs under them; null for <see cref="SegmentRecordLogFactory"/>.</param>
-    /// <param name="recordBytesMax">The largest key and value together that are tried, in bytes: at least 1 KiB. By
-    /// default 2 MiB + 64 KiB, the largest that hosts write; less only for engines whose small files can't hold
-    /// it.</param>
+    /// <summary>Creates the suite.</summary>
+    /// <param name="factory">Opens the engines under test. Configure files of a few KiB, so that the cases exercise
+    /// file rotation.</param>
+    /// <param name="records">Opens the engines' record logs; null for <see cref="SegmentRecordLogFactory"/>.</param>
+    /// <param name="recordBytesMax">The largest key and value together that the cases write, in bytes, from 1 KiB. The
+    /// default is the most that a host writes: 2 MiB + 64 KiB.</param>
     public KeyValueEngineSuite(
         IKeyValueEngineFactory factory,
         IRecordLogFactory? records = null,

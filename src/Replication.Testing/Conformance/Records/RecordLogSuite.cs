@@ -8,9 +8,9 @@ using Replication.Testing.Simulation;
 
 namespace Replication.Testing.Conformance;
 
-/// <summary>What every <see cref="IRecordLog"/> promises, its files included: segments named "log.*", recycled by
-/// rename.</summary>
-/// <remarks>The disk is in memory or simulated; the cases take about a second.</remarks>
+/// <summary>Checks the contract of <see cref="IRecordLog"/>, including its files: segments named "log.*", which are
+/// recycled by renaming.</summary>
+/// <remarks>It uses in-memory and simulated disks.</remarks>
 public sealed class RecordLogSuite : ConformanceSuite
 {
     private readonly IRecordLogFactory _factory;

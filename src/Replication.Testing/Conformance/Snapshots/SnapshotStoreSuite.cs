@@ -12,9 +12,9 @@ using Replication.Testing.Simulation;
 
 namespace Replication.Testing.Conformance;
 
-/// <summary>What every snapshot store promises: an <see cref="ICheckpointedStateMachine"/> that puts an
-/// <see cref="IStateMachine"/> on a disk.</summary>
-/// <remarks>Runs in one thread, on disks in memory and simulated ones; all cases take seconds.</remarks>
+/// <summary>Checks the contract of an <see cref="ICheckpointedStateMachine"/> that stores an
+/// <see cref="IStateMachine"/> on disk.</summary>
+/// <remarks>It runs on one thread, with in-memory and simulated disks.</remarks>
 public sealed class SnapshotStoreSuite : ConformanceSuite
 {
     private const string EndsPromise =
@@ -22,9 +22,9 @@ public sealed class SnapshotStoreSuite : ConformanceSuite
 
     private readonly Func<IStateMachine, IFileSystem, ICheckpointedStateMachine> _open;
 
-    /// <summary>Initializes a new instance of the <see cref="SnapshotStoreSuite"/> class.</summary>
-    /// <param name="open">Opens the store under test on a disk, which may be empty, with a machine in its first state,
-    /// and restores the machine from the newest checkpoint. The store owns the machine.</param>
+    /// <summary>Creates the suite.</summary>
+    /// <param name="open">Gets a new machine and a disk, which may be empty. It restores the machine from the newest
+    /// checkpoint, and returns the store, which owns the machine.</param>
     public SnapshotStoreSuite(Func<IStateMachine, IFileSystem, ICheckpointedStateMachine> open)
     {
         ArgumentNullException.ThrowIfNull(open);

@@ -7,9 +7,10 @@ using Replication.Testing.Simulation.Randomness;
 
 namespace Replication.Testing.Conformance;
 
-/// <summary>What every <see cref="IStateMachine"/> promises: determinism, and snapshots that are the state.</summary>
-/// <remarks>Runs in one thread, in well under a second for small machines. Random commands follow from fixed seeds.
-/// What shows only in a cluster is for <see cref="StateMachineSimulation"/>.</remarks>
+/// <summary>Checks that an <see cref="IStateMachine"/> is deterministic, and that its snapshots restore its
+/// state.</summary>
+/// <remarks>It runs on one thread, with commands from fixed seeds. To test in a cluster, use
+/// <see cref="StateMachineSimulation"/>.</remarks>
 public sealed class StateMachineSuite : ConformanceSuite
 {
     private const int CommandsOfCase = 60;
@@ -17,10 +18,10 @@ public sealed class StateMachineSuite : ConformanceSuite
     private readonly Func<WorkloadRandom, ReadOnlyMemory<byte>> _draw;
     private readonly Action<IStateMachine, Stream> _writeState;
 
-    /// <summary>Initializes a new instance of the <see cref="StateMachineSuite"/> class.</summary>
-    /// <param name="create">Makes a machine in its first state.</param>
-    /// <param name="draw">Draws a command; varied ones find more.</param>
-    /// <param name="writeState">Writes what must be equal in equal states; null for the snapshot.</param>
+    /// <summary>Creates the suite.</summary>
+    /// <param name="create">Returns a new machine.</param>
+    /// <param name="draw">Returns a random command.</param>
+    /// <param name="writeState">Writes bytes that are equal for equal states; null to use the snapshot.</param>
     public StateMachineSuite(
         Func<IStateMachine> create,
         Func<WorkloadRandom, ReadOnlyMemory<byte>> draw,

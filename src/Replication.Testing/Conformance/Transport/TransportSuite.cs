@@ -8,17 +8,17 @@ using Replication.Transport;
 
 namespace Replication.Testing.Conformance;
 
-/// <summary>What every <see cref="ITransport"/> promises, on a network that works but may be slow to connect.</summary>
-/// <remarks>Threads, sockets and time are real: the cases send again what does not arrive. They take well under a
-/// second on loopback.</remarks>
+/// <summary>Checks the contract of <see cref="ITransport"/>, on a working network that may be slow to
+/// connect.</summary>
+/// <remarks>It uses real threads and time, and resends messages that do not arrive.</remarks>
 public sealed class TransportSuite : ConformanceSuite
 {
     private readonly Func<int, TransportNetwork> _network;
     private readonly TimeSpan _patience;
 
-    /// <summary>Initializes a new instance of the <see cref="TransportSuite"/> class.</summary>
-    /// <param name="network">Makes a network for so many nodes, apart from all others.</param>
-    /// <param name="patience">How long anything may take before it counts as never; null for 30 s.</param>
+    /// <summary>Creates the suite.</summary>
+    /// <param name="network">Returns a new, isolated network for a number of nodes.</param>
+    /// <param name="patience">The timeout of each wait; null for 30 s.</param>
     public TransportSuite(Func<int, TransportNetwork> network, TimeSpan? patience = null)
     {
         ArgumentNullException.ThrowIfNull(network);

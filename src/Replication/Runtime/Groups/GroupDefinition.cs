@@ -6,17 +6,17 @@ using Replication.Storage.Identity;
 
 namespace Replication.Hosting;
 
-/// <summary>A group to be created while hosts run: see <see cref="ReplicaHost.CreateGroupAsync"/>.</summary>
+/// <summary>Describes a group for <see cref="ReplicaHost.CreateGroupAsync"/>.</summary>
 /// <param name="Name">Its name: 1 to 128 characters, equal on all nodes.</param>
 /// <param name="Kind">What it is.</param>
 public sealed record GroupDefinition(string Name, GroupKind Kind)
 {
-    /// <summary>Gets the type of a state machine of the user's: a key of
-    /// <see cref="ReplicaHostDefinition.StateMachineTypes"/>. Empty for any other kind.</summary>
+    /// <summary>Gets the type of a custom state machine, which is a key of
+    /// <see cref="ReplicaHostDefinition.StateMachineTypes"/>; empty for other kinds.</summary>
     public string StateMachineType { get; init; } = string.Empty;
 
-    /// <summary>Gets the members that the group begins with, equal on all nodes; a node that is not among them waits to
-    /// be taken in by <see cref="ReplicaHost.ChangeMembershipAsync"/>. Empty for the founders of the cluster.</summary>
+    /// <summary>Gets the initial members, which must be equal on all nodes; empty for the cluster's founders. A node
+    /// that is not listed waits to be added by <see cref="ReplicaHost.ChangeMembershipAsync"/>.</summary>
     public IReadOnlyList<ClusterMember> Members { get; init; } = [];
 
     /// <summary>Gets this as a data directory notes it.</summary>

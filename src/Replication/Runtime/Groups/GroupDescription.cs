@@ -3,8 +3,8 @@ using Replication.Primitives;
 
 namespace Replication.Hosting;
 
-/// <summary>A group of a host, as <see cref="ReplicaHost.ListGroups"/> shows it.</summary>
-/// <param name="Kind">What it is.</param>
-/// <param name="StateMachineType">The type of a state machine that was created while the host ran; else empty.</param>
-/// <param name="Status">What it is on this node at this moment, with its name.</param>
+/// <summary>A group in the result of <see cref="ReplicaHost.ListGroups"/>.</summary>
+/// <param name="Kind">Its kind.</param>
+/// <param name="StateMachineType">The type of a state machine that was created at run time; otherwise empty.</param>
+/// <param name="Status">Its name and current state on this node.</param>
 public sealed record GroupDescription(GroupKind Kind, string StateMachineType, GroupStatus Status);

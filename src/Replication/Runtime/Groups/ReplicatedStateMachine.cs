@@ -8,14 +8,12 @@ using Replication.StateMachines;
 
 namespace Replication.Hosting;
 
-/// <summary>A user's state machine, replicated: proposes commands to it and queries it. Callable from any
-/// thread.</summary>
+/// <summary>The handle of a custom state machine, for commands and queries. Thread-safe.</summary>
 /// <typeparam name="TMachine">The machine.</typeparam>
 public sealed class ReplicatedStateMachine<TMachine>
     where TMachine : IStateMachine
 {
-    /// <summary>The largest command: as for the values of a key-value store, so that an entry fits into one
-    /// message.</summary>
+    /// <summary>The largest command, in bytes.</summary>
     public const int CommandBytesMax = SizeLimits.CommandBytesMax;
 
     private readonly GroupClient _group;
@@ -43,13 +41,11 @@ public sealed class ReplicatedStateMachine<TMachine>
     /// <summary>Gets what measures and traces the calls.</summary>
     internal RequestMeter Requests { get; init; } = RequestMeter.None;
 
-    /// <summary>Gets this machine with another moment at which its writes are acknowledged: when the entry is, besides
-    /// on a majority, wherever a rule asks for.</summary>
-    /// <param name="rule">The rule. If the members of the group can't fulfil it, a write is
-    /// Rejected(CopyRuleUnmet).</param>
-    /// <returns>The same machine, for as many calls as wanted.</returns>
-    /// <remarks>The write is committed before: others may see it earlier, and if nobody can say within its time whether
-    /// it is everywhere, it ends as Indeterminate and stays.</remarks>
+    /// <summary>Gets a view whose commands are acknowledged only when their copies also satisfy a rule.</summary>
+    /// <param name="rule">The rule. If the members can never satisfy it, commands are rejected with
+    /// CopyRuleUnmet.</param>
+    /// <remarks>A command is visible once it is committed. If its further copies are not confirmed in time, it ends as
+    /// Indeterminate but stays committed.</remarks>
     public ReplicatedStateMachine<TMachine> WithAcknowledgement(CopyRule rule)
     {
         ArgumentNullException.ThrowIfNull(rule);
@@ -58,11 +54,11 @@ public sealed class ReplicatedStateMachine<TMachine>
         return other;
     }
 
-    /// <summary>Proposes a command and waits until it is committed and executed.</summary>
+    /// <summary>Proposes a command, and waits until it is committed and applied.</summary>
     /// <param name="command">Its bytes, 0 to <see cref="CommandBytesMax"/>; copied before the call returns.</param>
     /// <param name="request">Makes a retry exactly-once; see <see cref="OpenSessionAsync"/>.</param>
-    /// <param name="cancellationToken">Before the command was queued: OperationCanceledException; after that:
-    /// Indeterminate.</param>
+    /// <param name="cancellationToken">Throws <see cref="OperationCanceledException"/> until the command is queued.
+    /// After that, it ends the wait as Indeterminate.</param>
     /// <returns>What <see cref="IStateMachine.Apply"/> returned.</returns>
     /// <exception cref="ArgumentException">The command is too large, or an <see cref="IValidatingStateMachine"/>
     /// refused it. Nothing was written.</exception>
@@ -101,12 +97,11 @@ public sealed class ReplicatedStateMachine<TMachine>
             static result => RequestTags.Of(result.Outcome));
     }
 
-    /// <summary>Looks at the machine between two commands.</summary>
-    /// <typeparam name="TResult">What the query returns; must not hold references into the machine that later commands
-    /// change.</typeparam>
-    /// <param name="query">Runs on the group's applier: keep it short, change nothing.</param>
+    /// <summary>Reads the machine's state between two commands.</summary>
+    /// <typeparam name="TResult">The result. It must not refer to state that later commands change.</typeparam>
+    /// <param name="query">Must not change the state. Keep it short, because it delays the group's commands.</param>
     /// <param name="consistency">How fresh the state must be; linearizable by default.</param>
-    /// <param name="cancellationToken">Stops the wait, nothing else.</param>
+    /// <param name="cancellationToken">Stops the wait.</param>
     /// <returns>What the query returned.</returns>
     /// <exception cref="QuorumUnavailableException">The level can't be met now. Safe to retry.</exception>
     public ValueTask<TResult> QueryAsync<TResult>(

@@ -11,8 +11,9 @@ using Replication.Transport;
 
 namespace Replication.Hosting;
 
-/// <summary>Everything a host is started from. The cluster makes sure that its groups exist; more are
-/// created while hosts run, see <see cref="ReplicaHost.CreateGroupAsync"/>.</summary>
+/// <summary>The settings, groups, storage and transport with which <see cref="ReplicaHost.StartAsync"/> starts a
+/// node.</summary>
+/// <remarks>The cluster creates the listed groups if they are missing.</remarks>
 public sealed class ReplicaHostDefinition
 {
     /// <summary>Gets the settings.</summary>
@@ -21,11 +22,11 @@ public sealed class ReplicaHostDefinition
     /// <summary>Gets the open data directory; the host disposes it, also when the start fails.</summary>
     public required DataDirectory Directory { get; init; }
 
-    /// <summary>Gets the record logs under the write-ahead log.</summary>
+    /// <summary>Gets the factory of the record logs that store the write-ahead log.</summary>
     public required IRecordLogFactory Records { get; init; }
 
-    /// <summary>Gets the key-value engines under the stores and logs; by default sorted tables on disk.
-    /// A data directory keeps the kind that it began with.</summary>
+    /// <summary>Gets the factory of the storage engines for stores and logs; by default the built-in engine. A data
+    /// directory cannot change its engine.</summary>
     public IKeyValueEngineFactory Engines { get; init; } = DefaultEngines;
 
     internal static IKeyValueEngineFactory DefaultEngines { get; } = new LsmEngineFactory();
@@ -39,28 +40,27 @@ public sealed class ReplicaHostDefinition
     /// <summary>Gets the names of the groups that are replicated logs.</summary>
     public IList<string> ReplicatedLogs { get; } = [];
 
-    /// <summary>Gets the user's state machines by group name; a machine that is disposable is disposed with the
-    /// host.</summary>
+    /// <summary>Gets the custom state machines by group name. The host disposes those that are disposable.</summary>
     public IDictionary<string, IStateMachine> StateMachines { get; } = new Dictionary<string,
         IStateMachine>(StringComparer.Ordinal);
 
-    /// <summary>Gets what makes the user's state machines of groups that are created while the host runs, by the type
-    /// that <see cref="GroupDefinition.StateMachineType"/> names; it is given the group's name, called again at each
-    /// start, and called from several threads at a time when groups are created side by side.</summary>
+    /// <summary>Gets the factories of state machines that are created at run time, by
+    /// <see cref="GroupDefinition.StateMachineType"/>. A factory gets the group's name, runs again at each start, and
+    /// must be thread-safe.</summary>
     public IDictionary<string, Func<string, IStateMachine>> StateMachineTypes { get; } =
         new Dictionary<string, Func<string, IStateMachine>>(StringComparer.Ordinal);
 
     /// <summary>Gets the clock; the system's by default.</summary>
     public TimeProvider TimeProvider { get; init; } = TimeProvider.System;
 
-    /// <summary>Gets where log lines go; nowhere by default.</summary>
+    /// <summary>Gets the logger factory. By default nothing is logged.</summary>
     public ILoggerFactory LoggerFactory { get; init; } = NullLoggerFactory.Instance;
 
     /// <summary>Gets the producers of the host's logs.</summary>
     internal ProducerSet Producers =>
         field ?? LazyInitializer.EnsureInitialized(ref field, () => new(LoggerFactory.CreateLogger("Replication")));
 
-    /// <summary>Gets where meters come from; null makes one that stands alone.</summary>
+    /// <summary>Gets the meter factory; null for a meter of the host's own.</summary>
     public IMeterFactory? MeterFactory { get; init; }
 
     /// <summary>Gets what reaches other clusters; by default the transport, if it can.</summary>

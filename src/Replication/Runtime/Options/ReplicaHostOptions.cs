@@ -10,18 +10,18 @@ using Replication.Storage.Engine;
 
 namespace Replication.Hosting;
 
-/// <summary>Settings of a host. Checked when the host starts; an error names the setting and the value.</summary>
+/// <summary>The settings of a <see cref="ReplicaHost"/>. They are validated when it starts.</summary>
 public sealed class ReplicaHostOptions
 {
     private KeyFile? _keyFile;
 
-    /// <summary>Gets or sets the cluster; equal on all its nodes.</summary>
+    /// <summary>Gets or sets the cluster's id, which is equal on all its nodes.</summary>
     public Guid ClusterId { get; set; }
 
     /// <summary>Gets or sets the name that <see cref="ClusterId"/> comes from, for display. A UUID is none.</summary>
     internal string? ClusterName { get; set => field = Guid.TryParse(value, out _) ? null : value; }
 
-    /// <summary>Gets or sets this node.</summary>
+    /// <summary>Gets or sets this node's id.</summary>
     public NodeId NodeId { get; set; }
 
     /// <summary>Gets or sets the defaults of <see cref="HeartbeatInterval"/> and the election timeouts. A change
@@ -51,12 +51,12 @@ public sealed class ReplicaHostOptions
     /// <value>The default value is 50 ms. From 5 ms to 10 s.</value>
     public TimeSpan HeartbeatInterval { get; set; } = TimeSpan.FromMilliseconds(50);
 
-    /// <summary>Gets or sets the time between two heartbeats of a leader whose group has been idle for twenty
-    /// heartbeats: for nodes with hundreds of groups.</summary>
-    /// <value>The default value is zero: as <see cref="HeartbeatInterval"/>, but longer in proportion for a store or
-    /// log with more than 32 partitions. Up to 1 h; 30 s are sensible.</value>
-    /// <remarks>A lost connection to the leader's node ends the wait for it at once; a machine that vanishes without
-    /// one is noticed by its idle groups when the transport notices it.</remarks>
+    /// <summary>Gets or sets the time between heartbeats once a group has been idle for twenty of them. Raise it on
+    /// nodes with hundreds of groups.</summary>
+    /// <value>The default value is zero, which means <see cref="HeartbeatInterval"/>, scaled up for a store or log with
+    /// more than 32 partitions. Up to 1 h; 30 s is a good choice.</value>
+    /// <remarks>Followers of an idle group start an election as soon as the transport reports the leader's connection
+    /// as lost.</remarks>
     public TimeSpan IdleHeartbeatInterval { get; set; }
 
     // However many partitions an idle store has, it sends no more heartbeats than one with 32.
@@ -74,21 +74,21 @@ public sealed class ReplicaHostOptions
 
     /// <summary>Gets or sets the upper end of the range from which election timeouts are drawn.</summary>
     /// <value>The default value is 600 ms. More than <see cref="ElectionTimeoutMin"/>.</value>
-    /// <remarks>A node that has stood still, as for a garbage collection, waits for up to twice this longer; that fades
-    /// over a hundred times this.</remarks>
+    /// <remarks>After a local pause, such as a garbage collection, a node extends its timeouts by up to twice this
+    /// value. The extension decays over a hundred times this value.</remarks>
     public TimeSpan ElectionTimeoutMax { get; set; } = TimeSpan.FromMilliseconds(600);
 
-    /// <summary>Gets or sets how long the leader of a group may serve reads at LeaseLinearizable after a majority heard
-    /// it. Meanwhile, and as long after its own start, a node votes for no other leader. It is replicated: the leader's
-    /// setting counts.</summary>
+    /// <summary>Gets or sets how long a leader may serve LeaseLinearizable reads after a majority has heard from it.
+    /// For that long, and as long after its own start, a node votes for no other leader. The leader's setting
+    /// applies.</summary>
     /// <value>The default value is zero: no leases. Less than <see cref="ElectionTimeoutMin"/>; at least three
     /// heartbeat intervals are sensible.</value>
     public TimeSpan LeaseDuration { get; set; }
 
-    /// <summary>Gets or sets by how much the clock of a node may run fast or slow, as a part of one, before reads by a
-    /// lease may be stale.</summary>
-    /// <value>The default value is 0.1: chrony, unless its <c>maxslewrate</c> is lowered, sets a clock right by having
-    /// it run up to a twelfth fast or slow. From 0 to 0.25; twice of it is taken off each lease.</value>
+    /// <summary>Gets or sets the largest error in a clock's rate, as a fraction, with which lease reads are
+    /// safe.</summary>
+    /// <value>The default value is 0.1, because chrony slews a clock by up to 8.3% unless its <c>maxslewrate</c> is
+    /// lowered. From 0 to 0.25. Each lease is shortened by twice this fraction.</value>
     public double ClockDriftMax { get; set; } = 0.1;
 
     /// <summary>Gets or sets whether the cluster keeps its present formats, so that it can go back to the previous
@@ -116,14 +116,14 @@ public sealed class ReplicaHostOptions
     /// <summary>Gets the master keys from either option; null if encryption is off.</summary>
     internal IKeyWrapper? Keys => KeyWrapper ?? (EncryptionKey is null ? null : _keyFile ??= new(EncryptionKey));
 
-    /// <summary>Gets or sets where the leader of a group must know an entry to be durable before it commits it, besides
-    /// on a majority. The setting of the node that leads counts: give all nodes the same.</summary>
-    /// <value>The default value is <see cref="CopyRule.Majority"/>. While the nodes that it needs don't answer, nothing
-    /// is committed, and a new leader serves no linearizable read.</value>
+    /// <summary>Gets or sets the copies that an entry needs, in addition to a majority, before it commits. The leader's
+    /// setting applies, so use the same on all nodes.</summary>
+    /// <value>The default value is <see cref="CopyRule.Majority"/>. While the required nodes are unreachable, nothing
+    /// commits, and a new leader serves no linearizable reads.</value>
     public CopyRule CommitRule { get; set; } = CopyRule.Majority;
 
-    /// <summary>Gets the <see cref="CommitRule"/> of single groups, by their names.</summary>
-    /// <value>None by default: all have the host's.</value>
+    /// <summary>Gets the rules that replace <see cref="CommitRule"/> for single groups, by name.</summary>
+    /// <value>Empty by default.</value>
     public IDictionary<string, CopyRule> GroupCommitRules { get; } =
         new Dictionary<string, CopyRule>(StringComparer.Ordinal);
 
@@ -180,44 +180,42 @@ public sealed class ReplicaHostOptions
     /// <value>The default value is 5 s. From 100 ms to 10 min.</value>
     public TimeSpan ReadTimeout { get; set; } = TimeSpan.FromSeconds(5);
 
-    /// <summary>Gets or sets the most bytes of proposals, per group, that wait or are not yet applied; callers wait
-    /// for room.</summary>
+    /// <summary>Gets or sets the most bytes of writes per group that are queued or not yet applied. Beyond that,
+    /// callers wait.</summary>
     /// <value>The default value is 64 MiB. At least 4 MiB.</value>
     public long PendingBytesMax { get; set; } = 64L << 20;
 
-    /// <summary>Gets or sets the memory for recent entries that some member lacks, per group. A member that is further
-    /// behind is fed from disk, by the thread that serves the group.</summary>
+    /// <summary>Gets or sets the bytes of recent entries that each group caches for lagging members. Older entries are
+    /// read from disk, on the group's thread.</summary>
     /// <value>The default value is 4 MiB. At least 64 KiB.</value>
     public long EntryCacheBytesMax { get; set; } = 4L << 20;
 
-    /// <summary>Gets or sets whether the write-ahead log is written past the page cache, where the system can do that:
-    /// a flush takes less time and no memory, but what a member lacks beyond <see cref="EntryCacheBytesMax"/> is read
-    /// from the disk. Durability and the bytes on the disk are the same either way.</summary>
-    /// <remarks>The group waits for such reads, up to 16 MiB at a time. Where many groups share the log, their entries
-    /// lie apart and far more is read: leave it off there, and on disks that read slowly. Flushes that overlap use the
-    /// page cache.</remarks>
+    /// <summary>Gets or sets whether the write-ahead log bypasses the page cache, where the system supports that.
+    /// Flushes are then faster, with the same durability and file contents.</summary>
+    /// <remarks>Entries beyond <see cref="EntryCacheBytesMax"/> must then be read from disk for a lagging member, and
+    /// the group waits for those reads. Leave it off with many groups, and on disks with slow reads. Overlapping
+    /// flushes always use the page cache.</remarks>
     /// <value>The default value is false.</value>
     public bool DirectLogWrites { get; set; }
 
-    /// <summary>Gets or sets how many flushes of the write-ahead log may be under way at once, while each takes 1 ms
-    /// or more: a write then need not wait for the flush before its own. Writes still count in order, and only when all
-    /// before them are durable.</summary>
-    /// <remarks>More than one takes as many threads, and a system that tells a failed write to each handle of a file:
-    /// Linux from 4.17 on, with a local file system. A disk that does its flushes one after the other gains
+    /// <summary>Gets or sets how many flushes of the write-ahead log may overlap while each takes 1 ms or more. Writes
+    /// still become durable in order.</summary>
+    /// <remarks>Each needs a thread. More than one needs a system that reports a failed write to every handle of a
+    /// file, such as Linux 4.17 or later with a local file system. A disk that serializes flushes gains
     /// nothing.</remarks>
     /// <value>The default value is 1. From 1 to 8.</value>
     public int LogFlushesMax { get; set; } = 1;
 
-    /// <summary>Gets or sets after how many bytes of applied log a host's only group makes a checkpoint. Of several
-    /// each gets, when it is opened, this divided by how many the host has had since its start, but at least a quarter.
-    /// While four times its share is applied and not yet written, a leader's callers wait for the disk.</summary>
-    /// <remarks>A store writes a key once for each checkpoint, however often it was put since the one before. A start
-    /// applies again what came after the last.</remarks>
+    /// <summary>Gets or sets the bytes of applied log after which a group writes a checkpoint. Several groups share
+    /// this amount, but each gets at least a quarter of it. Writes wait while a leader has four times its share
+    /// unwritten.</summary>
+    /// <remarks>A larger value writes frequently changed keys less often, and makes a restart replay more
+    /// log.</remarks>
     /// <value>The default value is 64 MiB. At least 64 KiB.</value>
     public long CheckpointLogBytes { get; set; } = 64L << 20;
 
-    /// <summary>Gets or sets the bytes of retained log from which writes are Rejected(LogFull), because the disk is too
-    /// slow to write a checkpoint. From half of it on, entries go although a member needs them: it gets a
+    /// <summary>Gets or sets the bytes of retained log at which writes are rejected with LogFull, because checkpoints
+    /// are too slow. From half of it on, entries are removed even if a member needs them, and that member gets a
     /// snapshot.</summary>
     /// <remarks>For a member that does not respond, a group keeps 256 MiB, four times
     /// <see cref="CheckpointLogBytes"/> or, while the disk has space, four times its state, whichever is most. Unless
@@ -241,8 +239,8 @@ public sealed class ReplicaHostOptions
     /// application needs much of that memory itself. Otherwise at least 16 MiB.</value>
     public long MemoryLimitBytes { get; set; }
 
-    /// <summary>Gets or sets the most bytes of snapshots that a group of this node asks for in a second when it is far
-    /// behind.</summary>
+    /// <summary>Gets or sets how many bytes per second a replica on this node may receive while it catches up from a
+    /// snapshot.</summary>
     /// <value>The default value is 512 MiB. At least 64 KiB.</value>
     public long SnapshotBytesPerSecondMax { get; set; } = 512L << 20;
 
@@ -257,20 +255,20 @@ public sealed class ReplicaHostOptions
     /// <value>The default value is 1 day. At most 365 days; zero turns the scrub off.</value>
     public TimeSpan ScrubInterval { get; set; } = TimeSpan.FromDays(1);
 
-    /// <summary>Gets or sets after how much log time without a write a client session expires by default.</summary>
+    /// <summary>Gets or sets the default log time without a write after which a client session expires.</summary>
     /// <value>The default value is 1 h. From 1 s to 365 days.</value>
     public TimeSpan SessionTimeout { get; set; } = TimeSpan.FromHours(1);
 
-    /// <summary>Gets or sets whether what callers do after their calls may run on a thread of the host, or within
-    /// another caller's call, which spares waking others. Those that take long run on pool threads the next time; so,
-    /// once confirmed, do reads of several keys or records, a get of a value that only the disk has, and 16 or more
-    /// reads together.</summary>
-    /// <value>The default value is false. If true, code after an awaited call must not block: the host and other
-    /// callers wait for it, and the calls that it makes, to any host, may begin only when it awaits or returns. Callers
-    /// may still go on at the same time, and in any order.</value>
+    /// <summary>Gets or sets whether the code after an awaited call may run on one of the host's threads, or inside
+    /// another caller's call. That saves a thread switch.</summary>
+    /// <value>The default value is false.</value>
+    /// <remarks>If true, that code must not block: the host and other callers wait for it, and its own calls may start
+    /// only when it awaits or returns. Slow continuations, and those of large reads, still move to the thread pool.
+    /// Continuations may run concurrently, and in any order.</remarks>
     public bool AllowSynchronousContinuations { get; set; }
 
-    /// <summary>Gets or sets the seed of the host's random numbers; 0 draws one, which is logged at start.</summary>
+    /// <summary>Gets or sets the seed of the host's random numbers. The default, 0, picks one and logs it at the
+    /// start.</summary>
     public ulong Seed { get; set; }
 
     /// <summary>Gets the limits of the key-value stores.</summary>

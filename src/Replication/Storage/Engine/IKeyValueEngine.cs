@@ -6,32 +6,28 @@ using Replication.Storage.Engine;
 
 namespace Replication.Hosting;
 
-/// <summary>An ordered key-value engine for one group: exact snapshots while entries are applied, checkpoints at exact
-/// log positions.</summary>
-/// <remarks>
-/// One owner, the group's applier, makes all calls, one at a time, but the capturing, reading and disposing of
-/// snapshots and the Run of its works: those may happen on any thread at the same time. No call but Run writes to the
-/// disk. Keys are ordered by unsigned bytes; a key comes before those that it begins.
-/// What is applied is durable only with a checkpoint: after a restart the owner applies the entries after
-/// <see cref="CheckpointId"/> again. An engine has no clock, thread or random number of its own: equal calls leave
-/// equal bytes on disk. After a <see cref="StorageFailedException"/> it is only disposed; it is disposed while no Run
-/// is under way, but perhaps while a snapshot is read, whose reads may throw <see cref="ObjectDisposedException"/>
-/// then.
-/// </remarks>
+/// <summary>An ordered key-value storage engine for one group, with snapshot reads and checkpoints at exact log
+/// positions.</summary>
+/// <remarks><para>The group's applier makes all calls, one at a time. Only snapshots and background work are used
+/// concurrently, from any thread. Only background work may write to disk. Keys are ordered by unsigned bytes.</para>
+/// <para>Only a checkpoint makes applied entries durable: after a restart, the host applies those after
+/// <see cref="CheckpointId"/> again. The engine must have no clock, thread or random source, so that equal calls
+/// produce equal files.</para>
+/// <para>After a <see cref="StorageFailedException"/>, the host only disposes the engine. It never does so during
+/// background work. Reads of open snapshots may then throw <see cref="ObjectDisposedException"/>.</para></remarks>
 public interface IKeyValueEngine : IDisposable
 {
-    /// <summary>Gets the entry that the newest durable checkpoint holds; <see cref="LogId.Zero"/> if there is
+    /// <summary>Gets the last entry in the newest durable checkpoint; <see cref="LogId.Zero"/> if there is
     /// none.</summary>
-    /// <remarks>The log up to it may be gone: it never goes back, neither by a restart nor by a power loss.</remarks>
+    /// <remarks>It must never decrease, even after a power loss, because the log up to it may be deleted.</remarks>
     LogId CheckpointId { get; }
 
     /// <summary>Gets what was stored beside the newest durable checkpoint; empty if there is none.</summary>
     ReadOnlyMemory<byte> CheckpointAttachment { get; }
 
-    /// <summary>Gets the bytes of values that only memory holds until a checkpoint is done; the owner captures one
-    /// before they pass a limit, and lets writers wait if they pass four times of it.</summary>
-    /// <remarks>0 once a checkpoint holds everything, and always for an engine that keeps all values in memory
-    /// anyway.</remarks>
+    /// <summary>Gets the bytes of values that stay in memory until the next checkpoint. The host uses it to schedule
+    /// checkpoints and to throttle writes.</summary>
+    /// <remarks>Return 0 if a checkpoint has everything, or if the engine keeps all values in memory anyway.</remarks>
     long UnwrittenBytes { get; }
 
     /// <summary>Gets an estimate, in bytes, of the memory that the applied keys hold until they are deleted. Caches
@@ -47,14 +43,13 @@ public interface IKeyValueEngine : IDisposable
     /// <summary>Gets whether <see cref="AppliedNeedsDisk"/> may be true for any key.</summary>
     internal bool HasValuesOnDiskOnly => false;
 
-    /// <summary>Applies the mutations of one entry, atomically; in memory only.</summary>
+    /// <summary>Applies the mutations of one entry atomically, in memory.</summary>
     /// <param name="context">The entry; its index is the version of every key it writes. Indexes and timestamps rise,
     /// with gaps.</param>
-    /// <param name="mutations">In order; a later one on the same key wins. None if the entry only moves the position.
-    /// The engine copies what it keeps, but for what lasts.</param>
-    /// <exception cref="ArgumentException">The entry doesn't follow the last one in index and log time, a key is
-    /// empty, or a key or value is larger than the engine takes: keys of 64 KiB with values of 2 MiB it always
-    /// takes. Nothing was applied.</exception>
+    /// <param name="mutations">The mutations in order, so the last for a key wins. There may be none. Copy the bytes
+    /// that you keep, unless <see cref="KeyValueMutation.IsLasting"/> is set.</param>
+    /// <exception cref="ArgumentException">The entry's index or timestamp does not increase, a key is empty, or a key
+    /// or value is too large. Nothing was applied. Keys of 64 KiB and values of 2 MiB must be accepted.</exception>
     void Apply(in ApplyContext context, ReadOnlySpan<KeyValueMutation> mutations);
 
     /// <summary>Reads a key as of the last applied entry, published or not.</summary>
@@ -80,53 +75,51 @@ public interface IKeyValueEngine : IDisposable
     /// applies.</summary>
     void Publish();
 
-    /// <summary>Captures what was last published; at next to no cost, without locks, from any thread.</summary>
-    /// <returns>The state; the caller disposes it, and soon: until then everything that is written over stays in
-    /// memory.</returns>
+    /// <summary>Captures the last published state. It must be cheap, lock-free and thread-safe.</summary>
+    /// <returns>The snapshot. The caller disposes it soon, because it keeps overwritten values in memory.</returns>
     IKeyValueSnapshot CaptureSnapshot();
 
-    /// <summary>Captures the state that holds exactly the entries stamped at or before a moment of log time; without
-    /// locks, from any thread.</summary>
+    /// <summary>Captures the state with exactly the entries at or before a log time. It must be lock-free and
+    /// thread-safe.</summary>
     /// <param name="timestamp">The moment.</param>
-    /// <returns>The state, to be disposed as any other. Null if the moment is later than what was published, or
-    /// farther before it than <see cref="KeyValueEngineOptions.VersionWindow"/>, or before the checkpoint that the
-    /// engine was opened at or that replaced its state.</returns>
+    /// <returns>The snapshot, which the caller disposes. Null if the time is after the published state, more than
+    /// <see cref="KeyValueEngineOptions.VersionWindow"/> before it, or before the checkpoint that was opened or
+    /// installed.</returns>
     IKeyValueSnapshot? CaptureSnapshotAt(HybridTimestamp timestamp);
 
-    /// <summary>Publishes what was applied and captures it for a reader that takes its time: while it is open, no more
-    /// is held back than what it shows. By the owner alone.</summary>
-    /// <returns>The state, to be disposed as any other.</returns>
-    /// <remarks>The owner's next change of each part of the state may cost more. An engine whose snapshots hold back
-    /// no more anyway needs no form of its own.</remarks>
+    /// <summary>Publishes the applied state, and captures it for a slow reader. The snapshot retains only the versions
+    /// that it shows. Only the applier calls this.</summary>
+    /// <returns>The snapshot, which the caller disposes.</returns>
+    /// <remarks>Override it only if ordinary snapshots retain more than that.</remarks>
     IKeyValueSnapshot CaptureLastingSnapshot()
     {
         Publish();
         return CaptureSnapshot();
     }
 
-    /// <summary>Captures a checkpoint of what is applied; cheap. At most one is under way.</summary>
+    /// <summary>Captures a checkpoint of the applied state. It must return quickly.</summary>
     /// <param name="id">The last applied entry, or a later one that changed nothing here.</param>
-    /// <param name="attachment">Stored beside it: client sessions, up to about 70 MiB. Not changed
-    /// afterwards.</param>
-    /// <returns>The disk work, to be run elsewhere while applies go on. <see cref="CheckpointId"/> moves when it is
-    /// completed.</returns>
-    /// <exception cref="InvalidOperationException">The last one is not completed.</exception>
+    /// <param name="attachment">The host's data to store with it, up to about 70 MiB. The memory does not
+    /// change.</param>
+    /// <returns>The disk work, which runs on another thread while entries are applied. <see cref="CheckpointId"/>
+    /// advances when it is completed.</returns>
+    /// <exception cref="InvalidOperationException">The previous checkpoint is not completed.</exception>
     /// <exception cref="ArgumentException">A later entry was applied.</exception>
     IBackgroundWork CaptureCheckpoint(LogId id, ReadOnlyMemory<byte> attachment);
 
-    /// <summary>Begins to replace everything that the engine holds by a state from another node.</summary>
-    /// <returns>What does it. Until it is completed nothing is applied and no checkpoint captured; others go on reading
-    /// what was published before, and snapshots of that stay as they are until they are disposed.</returns>
+    /// <summary>Starts replacing the engine's contents with another node's state.</summary>
+    /// <returns>The installation. Until it is completed, the host applies no entries and captures no checkpoints.
+    /// Readers continue to see the old state, and open snapshots remain valid.</returns>
     /// <exception cref="InvalidOperationException">A checkpoint or another installation is not completed.</exception>
     IKeyValueInstallation CaptureInstall();
 }
 
-/// <summary>One state of a key-value engine; never changes.</summary>
-/// <remarks>Callable from any thread. After it is disposed every read throws
-/// <see cref="ObjectDisposedException"/>; to dispose it again does nothing.</remarks>
+/// <summary>An immutable state of an <see cref="IKeyValueEngine"/>. Thread-safe.</summary>
+/// <remarks>After disposal, reads throw <see cref="ObjectDisposedException"/>. Disposing it again has no
+/// effect.</remarks>
 public interface IKeyValueSnapshot : IDisposable
 {
-    /// <summary>Gets the last entry that this state holds; <see cref="LogId.Zero"/> for the first of all.</summary>
+    /// <summary>Gets the last entry that this state includes; <see cref="LogId.Zero"/> for the initial state.</summary>
     LogId Id { get; }
 
     /// <summary>Gets the timestamp of that entry.</summary>
@@ -142,22 +135,21 @@ public interface IKeyValueSnapshot : IDisposable
     /// <summary>Tells whether <see cref="TryGet"/> may have to read the disk; true if that is unknown.</summary>
     internal bool NeedsDisk(ReadOnlySpan<byte> key) => true;
 
-    /// <summary>Reads keys in order, one after the other as they are asked for.</summary>
-    /// <param name="from">The first key, included; empty for the first of all.</param>
+    /// <summary>Enumerates a range lazily, in key order.</summary>
+    /// <param name="from">The first key, included; empty for no lower bound.</param>
     /// <param name="before">The end, excluded; empty for no end.</param>
-    /// <returns>The keys that are there.</returns>
     /// <exception cref="StorageCorruptedException">A value can't be read back from disk.</exception>
     IEnumerable<KeyValueRecord> Scan(ReadOnlyMemory<byte> from, ReadOnlyMemory<byte> before);
 }
 
 /// <summary>A change of one key.</summary>
 /// <param name="Key">The key; at least 1 byte.</param>
-/// <param name="Value">The new value, which may be empty; without meaning if the key is removed.</param>
-/// <param name="IsDelete">Whether the key is removed instead; nothing happens if it isn't there.</param>
+/// <param name="Value">The new value, which may be empty; ignored for a delete.</param>
+/// <param name="IsDelete">Whether to delete the key. Deleting an absent key has no effect.</param>
 public readonly record struct KeyValueMutation(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> Value, bool IsDelete)
 {
-    /// <summary>Gets whether the bytes of key and value never change: the engine may go on using them, and keep the
-    /// value instead of a copy.</summary>
+    /// <summary>Gets whether the memory of the key and value never changes, so that the engine may keep it without a
+    /// copy.</summary>
     public bool IsLasting { get; init; }
 
     /// <summary>Gets whether the value is appended to the stored one, which keeps its lease. Never set for an engine.

@@ -3,13 +3,9 @@ using Replication.Storage.Files;
 
 namespace Replication.Hosting;
 
-/// <summary>A disk in memory that knows what is durable, for tests and simulations.</summary>
-/// <remarks>
-/// A file's bytes and length are durable after its sync; a created, renamed or deleted name after the sync of its
-/// directory.
-/// <see cref="CrashClone"/> gives the disk as a power loss would leave it in the worst case. Callable from any thread;
-/// what else disks do is simulated by Replication.Testing.
-/// </remarks>
+/// <summary>A file system in memory that tracks what is durable, for tests. Thread-safe.</summary>
+/// <remarks>A file's bytes and length are durable after its sync, and its name after the sync of its directory.
+/// <see cref="CrashClone"/> simulates a power loss. Replication.Testing simulates other disk faults.</remarks>
 public sealed class InMemoryFileSystem : IFileSystem
 {
     // A device serves any thread, so it has a lock; no logic runs under it, and alone on its thread it never waits.
@@ -180,10 +176,8 @@ public sealed class InMemoryFileSystem : IFileSystem
 
     long IFileSystem.GetTotalBytes() => CapacityBytes;
 
-    /// <summary>
-    /// Gets the disk as a power loss at this moment leaves it in the worst case: only what was synced, unlocked.
-    /// </summary>
-    /// <returns>Another disk; this one goes on as it is.</returns>
+    /// <summary>Copies only what was synced, as the worst power loss would leave it. The copy has no locks, and this
+    /// file system is unchanged.</summary>
     public InMemoryFileSystem CrashClone()
     {
         lock (_gate)

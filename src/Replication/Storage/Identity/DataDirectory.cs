@@ -7,10 +7,7 @@ using Replication.Storage.Records;
 
 namespace Replication.Hosting;
 
-/// <summary>
-/// The data directory of a node: its identity, its members, its lock, and what it knows of its peers' directories.
-/// </summary>
-/// <remarks>Callable from any thread.</remarks>
+/// <summary>A node's open and locked data directory, with its identity and initial members. Thread-safe.</summary>
 public sealed class DataDirectory : IDisposable
 {
     /// <summary>How many other nodes a directory remembers in its life: far more than a cluster replaces, and a bound
@@ -37,15 +34,15 @@ public sealed class DataDirectory : IDisposable
         _peers = IdentityFile.ReadPeers(files);
     }
 
-    /// <summary>Gets the files below it.</summary>
+    /// <summary>Gets the directory's files.</summary>
     public IFileSystem Files { get; private set; }
 
-    /// <summary>Gets whose it is.</summary>
+    /// <summary>Gets the cluster and node to which it belongs.</summary>
     public NodeIdentity Identity => _content.Identity;
 
-    /// <summary>Gets how often the cluster was recovered from the loss of a majority, plus one: what a node of another
-    /// incarnation remembers is void, and it is refused.</summary>
-    /// <value>From 1; 0 on a node that joins, until it has met a member.</value>
+    /// <summary>Gets the cluster's incarnation, which rises with each quorum recovery. Nodes of another incarnation are
+    /// refused.</summary>
+    /// <value>From 1; 0 on a joining node that has not contacted a member yet.</value>
     public int Incarnation => _content.Incarnation;
 
     /// <summary>Gets the starts of the node from this directory.</summary>
@@ -55,22 +52,19 @@ public sealed class DataDirectory : IDisposable
     /// later.</summary>
     public IReadOnlyList<ClusterMember> Founders => _content.Founders;
 
-    /// <summary>Gets the nodes that it was initialized with, this node among them, in order of node id.</summary>
-    /// <remarks>The members of today are in the log of each group, with their addresses. These are the nodes to be
-    /// reached while that log is empty.</remarks>
+    /// <summary>Gets the nodes with which it was initialized, including this one, in order of node id.</summary>
+    /// <remarks>The node contacts these until its log has the current members.</remarks>
     public IReadOnlyList<ClusterMember> Members => _content.Members;
 
     /// <summary>Gets this node as it was initialized.</summary>
     internal ClusterMember Self => Members.First(member => member.NodeId == Identity.NodeId);
 
-    /// <summary>
-    /// Makes an empty directory the data directory of a founding member: an explicit act, once in the life of the node.
-    /// </summary>
+    /// <summary>Initializes an empty directory for a founding member. Call it once in the life of a node.</summary>
     /// <param name="files">The directory.</param>
     /// <param name="clusterId">The cluster; equal on all its nodes.</param>
     /// <param name="nodeId">The node.</param>
     /// <param name="members">All members, this node among them; equal on all nodes.</param>
-    /// <param name="directoryId">A random number for this directory.</param>
+    /// <param name="directoryId">A new random id, by which peers recognize this directory.</param>
     /// <exception cref="DataDirectoryException">
     /// It is not empty, in use, or the values contradict each other. Nothing was changed.
     /// </exception>
@@ -81,15 +75,13 @@ public sealed class DataDirectory : IDisposable
         IFileSystem files, Guid clusterId, NodeId nodeId, IReadOnlyList<ClusterMember> members, Guid directoryId) =>
         DirectoryInitializer.Write(files, new NodeIdentity(clusterId, nodeId, directoryId), members, isFounder: true);
 
-    /// <summary>
-    /// Makes an empty directory the data directory of a node that joins a cluster which is there already. It founds
-    /// nothing, and stands for no election until a leader takes it in.
-    /// </summary>
+    /// <summary>Initializes an empty directory for a node that joins an existing cluster. The node does not campaign
+    /// until a leader adds it.</summary>
     /// <param name="files">The directory.</param>
-    /// <param name="clusterId">The cluster; as on its members.</param>
-    /// <param name="nodeId">The node: a number that no node of the cluster ever had, also if it replaces one.</param>
-    /// <param name="members">This node, and members of today that it reaches first: one that runs is enough.</param>
-    /// <param name="directoryId">A random number for this directory.</param>
+    /// <param name="clusterId">The cluster's id.</param>
+    /// <param name="nodeId">An id that the cluster has never used, even if this node replaces another.</param>
+    /// <param name="members">This node, and at least one running member.</param>
+    /// <param name="directoryId">A new random id, by which peers recognize this directory.</param>
     /// <exception cref="DataDirectoryException">
     /// It is not empty, in use, or the values contradict each other. Nothing was changed.
     /// </exception>

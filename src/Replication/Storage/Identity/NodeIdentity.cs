@@ -2,10 +2,9 @@ using Replication.Raft.Primitives;
 
 namespace Replication.Hosting;
 
-/// <summary>Who a data directory belongs to; written by Initialize, and never changed.</summary>
+/// <summary>The owner of a data directory. It never changes.</summary>
 /// <param name="ClusterId">The cluster; equal on all its nodes.</param>
 /// <param name="NodeId">The node.</param>
-/// <param name="DirectoryId">
-/// Random number of this very directory: a wiped and re-initialized node has another one, and peers refuse it.
-/// </param>
+/// <param name="DirectoryId">The directory's random id. A wiped and reinitialized node has a new one, so its peers
+/// refuse it.</param>
 public readonly record struct NodeIdentity(Guid ClusterId, NodeId NodeId, Guid DirectoryId);

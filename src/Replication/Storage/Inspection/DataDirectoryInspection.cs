@@ -11,9 +11,8 @@ using Replication.Storage.Wal;
 
 namespace Replication.Hosting;
 
-/// <summary>What the data directory of a node that doesn't run holds, after every checksum in it was
-/// compared.</summary>
-/// <remarks>Immutable. The memory that it takes to make one is that of a start.</remarks>
+/// <summary>The contents of a stopped node's data directory, with all checksums verified. Immutable.</summary>
+/// <remarks>Reading one needs about as much memory as starting the node.</remarks>
 public sealed class DataDirectoryInspection
 {
     private DataDirectoryInspection(
@@ -28,43 +27,42 @@ public sealed class DataDirectoryInspection
         Findings = findings;
     }
 
-    /// <summary>Gets whose directory it is.</summary>
+    /// <summary>Gets the cluster and node to which the directory belongs.</summary>
     public NodeIdentity Identity { get; }
 
     /// <inheritdoc cref="DataDirectory.Incarnation"/>
     public int Incarnation { get; }
 
-    /// <summary>Gets whether the cluster was recovered from here, and this node has not started since.</summary>
+    /// <summary>Gets whether a quorum recovery ran on this directory, and the node has not started since.</summary>
     public bool IsRecoveryDue { get; }
 
-    /// <summary>Gets whether the node found out that this is an older copy: it doesn't start from it any
-    /// more.</summary>
+    /// <summary>Gets whether the node has detected that this is an older copy, and so refuses to start from
+    /// it.</summary>
     public bool IsRolledBack { get; }
 
     /// <inheritdoc cref="DataDirectory.Boots"/>
     internal BootHistory Boots { get; }
 
-    /// <summary>Gets the groups, in order of their names; of a damaged log as far as it can be read.</summary>
+    /// <summary>Gets the groups in order of name. A damaged log is read as far as possible.</summary>
     /// <remarks>They include <c>(catalog)</c>.</remarks>
     public IReadOnlyList<GroupInspection> Groups { get; }
 
-    /// <summary>Gets what is not as a stopping node leaves it; of each log and each file the first damage.</summary>
+    /// <summary>Gets the traces of crashes and the damage found. Only the first damage in each file or log is
+    /// listed.</summary>
     public IReadOnlyList<FileFinding> Findings { get; }
 
-    /// <summary>Gets whether something that was durable is not there any more: the node doesn't start.</summary>
+    /// <summary>Gets whether durable data is damaged or missing, so that the node will not start.</summary>
     public bool IsDamaged => Findings.Any(finding => finding.Kind == FileFindingKind.Damage);
 
     /// <summary>Gets why the node has stopped after a recovery from lost nodes; null if it has not.</summary>
     internal LossStop? Stop { get; private init; }
 
-    /// <summary>Reads a data directory; changes nothing.</summary>
+    /// <summary>Reads a data directory without changing it.</summary>
     /// <param name="files">The directory.</param>
-    /// <param name="groupNames">Names of defined groups: on disk they have numbers only.</param>
-    /// <returns>What it holds.</returns>
-    /// <exception cref="DataDirectoryException">It is none, a node uses it, another release wrote it, or its log is
-    /// gone.</exception>
-    /// <exception cref="StorageCorruptedException">Its identity is damaged: nothing can be said of the
-    /// rest.</exception>
+    /// <param name="groupNames">The names of the defined groups, of which the directory stores only the ids.</param>
+    /// <exception cref="DataDirectoryException">It is not a data directory, is in use, is from another release, or has
+    /// lost its log.</exception>
+    /// <exception cref="StorageCorruptedException">Its identity file is damaged.</exception>
     /// <exception cref="StorageFailedException">The disk failed.</exception>
     public static DataDirectoryInspection Read(IFileSystem files, params IEnumerable<string> groupNames)
     {
@@ -73,16 +71,16 @@ public sealed class DataDirectoryInspection
         return Read(directory, groupNames);
     }
 
-    /// <summary>Removes what a crash left: files half written, and the torn ends of logs. A directory with damage stays
-    /// as it is.</summary>
+    /// <summary>Removes the partial files and torn log tails that a crash left. It does not change a damaged
+    /// directory.</summary>
     /// <param name="files">The directory.</param>
-    /// <param name="groupNames">Names of defined groups: on disk they have numbers only.</param>
-    /// <returns>What there was before.</returns>
-    /// <exception cref="DataDirectoryException">It is none, a node uses it, or another release wrote it.</exception>
+    /// <param name="groupNames">The names of the defined groups, of which the directory stores only the ids.</param>
+    /// <returns>The contents before the repair.</returns>
+    /// <exception cref="DataDirectoryException">It is not a data directory, is in use, or is from another
+    /// release.</exception>
     /// <exception cref="StorageCorruptedException">Its identity is damaged.</exception>
     /// <exception cref="StorageFailedException">The disk failed; the call may be made again.</exception>
-    /// <remarks>The next start does the same. Damage can't be repaired: what is lost here only other members have, and
-    /// give to a node that joins.</remarks>
+    /// <remarks>The next start does the same. To recover from damage, replace the node.</remarks>
     public static DataDirectoryInspection Repair(IFileSystem files, params IEnumerable<string> groupNames)
     {
         ArgumentNullException.ThrowIfNull(groupNames);

@@ -10,13 +10,11 @@ using Replication.Storage.Inspection;
 
 namespace Replication.Hosting;
 
-/// <summary>The unsafe way back after a majority of the voters is lost for good: one node that is left goes on alone,
-/// and new ones join it.</summary>
-/// <remarks>
-/// What was acknowledged and this node does not have is lost. So it must be the one of those left that has the most:
-/// compare <see cref="GroupInspection.Last"/>. All others must never run again with their directories. Nodes refuse
-/// them, since they are of an earlier incarnation, but clients can't tell.
-/// </remarks>
+/// <summary>Makes one surviving node the only voter, after a majority is permanently lost. <b>This can lose
+/// acknowledged writes.</b></summary>
+/// <remarks>Writes that this node lacks are lost, so choose the survivor with the highest
+/// <see cref="GroupInspection.Last"/>. Never start another node on its old directory: peers refuse it, but clients
+/// cannot tell.</remarks>
 public sealed class QuorumRecovery
 {
     private QuorumRecovery(DataDirectoryInspection found, IFileSystem files)
@@ -33,7 +31,7 @@ public sealed class QuorumRecovery
         Incarnation = found.Incarnation + 1;
     }
 
-    /// <summary>Gets what the directory held before.</summary>
+    /// <summary>Gets the directory's contents before the recovery.</summary>
     public DataDirectoryInspection Found { get; }
 
     /// <summary>Gets the placed groups and partitions of which this node is not a voter with data. The recovery loses
@@ -46,12 +44,11 @@ public sealed class QuorumRecovery
     /// <summary>Gets the name of the file in the data directory that keeps <see cref="Describe"/>.</summary>
     public string AuditFile => string.Create(CultureInfo.InvariantCulture, $"recovery-{Incarnation}.txt");
 
-    /// <summary>Finds out what a recovery from a directory would do; changes nothing.</summary>
-    /// <param name="files">The directory of the node that is left.</param>
-    /// <param name="groupNames">Names of defined groups: on disk they have numbers only.</param>
-    /// <returns>The recovery, not done.</returns>
-    /// <exception cref="DataDirectoryException">The directory is none, in use, damaged, empty, or recovered already.
-    /// </exception>
+    /// <summary>Tells what a recovery would do, without changing anything.</summary>
+    /// <param name="files">The surviving node's directory.</param>
+    /// <param name="groupNames">The names of the defined groups, of which the directory stores only the ids.</param>
+    /// <exception cref="DataDirectoryException">The directory is not initialized, or is in use, damaged, empty or
+    /// already recovered.</exception>
     /// <exception cref="StorageCorruptedException">Its identity is damaged.</exception>
     /// <exception cref="StorageFailedException">The disk failed.</exception>
     public static QuorumRecovery Plan(IFileSystem files, params IEnumerable<string> groupNames)
@@ -61,19 +58,18 @@ public sealed class QuorumRecovery
         return Plan(directory, groupNames);
     }
 
-    /// <summary>Recovers: the next start of the node makes it the only voter of each group.</summary>
-    /// <param name="files">The directory of the node that is left.</param>
-    /// <param name="clusterId">The cluster, as a sign that the loss of its data is accepted.</param>
-    /// <param name="heading">The first line of the audit file: when it was done, and by whom.</param>
-    /// <param name="groupNames">Names of defined groups: on disk they have numbers only.</param>
+    /// <summary>Recovers a stopped node. At its next start, it becomes the only voter of each group.</summary>
+    /// <param name="files">The surviving node's directory.</param>
+    /// <param name="clusterId">The cluster's id, which confirms that you accept the loss of data.</param>
+    /// <param name="heading">The first line of the audit file, such as who did this and when.</param>
+    /// <param name="groupNames">The names of the defined groups, of which the directory stores only the ids.</param>
     /// <returns>What was done.</returns>
-    /// <exception cref="DataDirectoryException">The directory is none, in use, damaged, empty, recovered already, or of
-    /// another cluster. Nothing was changed.</exception>
+    /// <exception cref="DataDirectoryException">The directory is not initialized, or is in use, damaged, empty, already
+    /// recovered or of another cluster. Nothing was changed.</exception>
     /// <exception cref="StorageCorruptedException">Its identity is damaged.</exception>
-    /// <exception cref="StorageFailedException">The disk failed; whether it happened says the next
-    /// inspection.</exception>
-    /// <remarks>It happens as a whole or not at all, whenever the process or the power ends. The audit file is durable
-    /// before.</remarks>
+    /// <exception cref="StorageFailedException">The disk failed. Inspect the directory to see whether the recovery took
+    /// effect.</exception>
+    /// <remarks>It is atomic, even across a power loss. The audit file is made durable first.</remarks>
     public static QuorumRecovery Execute(
         IFileSystem files, Guid clusterId, string heading, params IEnumerable<string> groupNames) =>
         Execute(files, clusterId, heading, epoch: 1, groupNames);
@@ -108,8 +104,7 @@ public sealed class QuorumRecovery
         return recovery;
     }
 
-    /// <summary>Says what is done, what stays, and what may be lost, for people.</summary>
-    /// <returns>Lines of text.</returns>
+    /// <summary>Describes what the recovery does, keeps and may lose, as lines of text.</summary>
     public string Describe()
     {
         NodeIdentity identity = Found.Identity;

@@ -4,17 +4,9 @@ using Replication.Storage.Files;
 
 namespace Replication.Hosting;
 
-/// <summary>
-/// An append-only log of checksummed records in segment files: what the write-ahead log and the key-value engine stand
-/// on.
-/// </summary>
-/// <remarks>
-/// One owner appends, flushes and truncates; <see cref="Read"/> is callable from any thread for durable records. Both
-/// implementations
-/// (on FasterLog, and the deterministic writer) leave the same bytes. After a failed call the log is faulted for good
-/// and every
-/// later call fails with the first error.
-/// </remarks>
+/// <summary>An append-only log of checksummed records in segment files. It stores the write-ahead log.</summary>
+/// <remarks>One owner appends, flushes and truncates. Any thread may <see cref="Read"/> durable records. After a call
+/// fails, every later call throws the same error.</remarks>
 public interface IRecordLog : IDisposable
 {
     /// <summary>Gets the address of the first record.</summary>
@@ -47,38 +39,34 @@ public interface IRecordLog : IDisposable
     /// <exception cref="InvalidOperationException">A flush that was begun is not completed.</exception>
     void Flush();
 
-    /// <summary>Does as <see cref="Flush"/>, but leaves the wait for the disk to another thread: the owner may go on,
+    /// <summary>Like <see cref="Flush"/>, but leaves the wait for the disk to another thread, so the owner can append
     /// and begin further flushes.</summary>
-    /// <returns>Work that must be run, at the same time as others or not, and completed in the order of the beginnings;
-    /// only that moves <see cref="DurableAddress"/>. Once any has failed, none can be completed.</returns>
-    /// <remarks>Each syncs by handles of its own, see <see cref="IFile.Sync"/>. A log that is disposed before all are
-    /// completed opens as after a crash.</remarks>
+    /// <returns>The work. Several may run concurrently, but complete them in the order begun, which advances
+    /// <see cref="DurableAddress"/>. After one fails, none can be completed.</returns>
+    /// <remarks>Each syncs through its own handles; see <see cref="IFile.Sync"/>. A log that is disposed with
+    /// incomplete flushes reopens as after a crash.</remarks>
     /// <exception cref="StorageFailedException">A write failed.</exception>
-    /// <exception cref="InvalidOperationException">As many as <see cref="RecordLogOptions.BegunFlushesMax"/> are not
-    /// completed.</exception>
+    /// <exception cref="InvalidOperationException"><see cref="RecordLogOptions.BegunFlushesMax"/> flushes are already
+    /// incomplete.</exception>
     IBackgroundWork BeginFlush();
 
-    /// <summary>Gives up the records below an address; their space returns by whole segments.</summary>
+    /// <summary>Discards the records below an address. Disk space is freed in whole segments.</summary>
     /// <param name="address">
     /// The address of the first record that is still needed, or the tail; at most <see cref="DurableAddress"/>.
     /// </param>
     /// <remarks>Opening the log again may show records below it whose segment is still there.</remarks>
     void TruncatePrefix(long address);
 
-    /// <summary>
-    /// Makes the durable-until hint durable, if the log moved since: damage below it is refused from then on.
-    /// </summary>
-    /// <remarks>
-    /// Only the last flushes need it: each record testifies for all that were completed when it was appended. So the
-    /// owner calls this when nothing was appended for <see cref="RecordLogOptions.HintInterval"/>; the log itself has
-    /// no clock. Disposing does it too.
-    /// </remarks>
+    /// <summary>Durably records how far the log has been flushed. Opening it then reports damage below that point,
+    /// instead of truncating it as a torn tail.</summary>
+    /// <remarks>Each record already does this for earlier flushes, so only the last ones need it. The owner calls it
+    /// after <see cref="RecordLogOptions.HintInterval"/> without an append. Disposal also calls it.</remarks>
     /// <exception cref="StorageFailedException">A write or sync failed.</exception>
     void WriteHint();
 
     /// <summary>Reads a durable record.</summary>
     /// <param name="address">Its address.</param>
-    /// <param name="destination">As long as head and body together were.</param>
+    /// <param name="destination">A buffer with the length of the record's head and body together.</param>
     /// <exception cref="StorageCorruptedException">The checksum or length doesn't fit.</exception>
     void Read(long address, Span<byte> destination);
 }
@@ -95,16 +83,13 @@ public interface IRecordVisitor
 /// <summary>Opens record logs of one kind.</summary>
 public interface IRecordLogFactory
 {
-    /// <summary>
-    /// Opens a log, creating it if it isn't there: scans it, cuts a torn tail, refuses damage below the durable-until
-    /// hint.
-    /// </summary>
+    /// <summary>Opens or creates a log. It scans the records, and truncates a torn tail.</summary>
     /// <param name="files">Where the files are.</param>
     /// <param name="options">Name, sizes and limits.</param>
     /// <param name="visitor">Receives every record found.</param>
-    /// <param name="report">What was cut, if anything.</param>
+    /// <param name="report">What was found and truncated.</param>
     /// <returns>The open log.</returns>
-    /// <exception cref="StorageCorruptedException">Damage where everything had been durable.</exception>
+    /// <exception cref="StorageCorruptedException">A record that had been durable is damaged.</exception>
     IRecordLog Open(IFileSystem files, RecordLogOptions options, IRecordVisitor visitor, out RecordLogReport report);
 }
 
@@ -144,14 +129,9 @@ public sealed class RecordLogOptions
     /// <value>The default value is 4,096. From 512 to 65,536, at most a page.</value>
     public int SectorBytes { get; init; } = 4096;
 
-    /// <summary>
-    /// Gets by how many bytes of zeros a segment file is grown ahead of small flushes; 0 for not at all.
-    /// </summary>
-    /// <remarks>
-    /// A flush into bytes that a file already has is one write and one barrier; one that makes the file longer costs
-    /// the file system a second write and barrier for its own records. Large flushes, over a sixteenth of this, share
-    /// that cost among many and are not worth writing everything twice. Recycled segments need no zeros.
-    /// </remarks>
+    /// <summary>Gets how many bytes of zeros a segment file is extended ahead of small flushes; 0 for none.</summary>
+    /// <remarks>A flush that does not extend the file saves the file system a metadata write and a barrier. Flushes
+    /// above a sixteenth of this size, and recycled segments, get no zeros.</remarks>
     /// <value>The default value is 0. From 0 to 16 MiB.</value>
     public int GrowthBytes { get; init; }
 
@@ -160,8 +140,8 @@ public sealed class RecordLogOptions
     /// <value>The default value is false.</value>
     public bool DirectWrites { get; init; }
 
-    /// <summary>Gets how many flushes of <see cref="IRecordLog.BeginFlush"/> may be under way; a segment is open so
-    /// many times more while it is written.</summary>
+    /// <summary>Gets how many flushes of <see cref="IRecordLog.BeginFlush"/> may be incomplete. Each needs another
+    /// handle of the current segment.</summary>
     /// <value>The default value is 0. From 0 to 8.</value>
     public int BegunFlushesMax { get; init; }
 

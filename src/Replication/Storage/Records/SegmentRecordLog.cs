@@ -67,9 +67,7 @@ internal sealed class SegmentRecordLog : RecordLog
     }
 }
 
-/// <summary>
-/// Opens record logs that write on their caller's thread: for simulations and tests, and where FASTER is not wanted.
-/// </summary>
+/// <summary>Opens record logs that write on the caller's thread, without FASTER. Thread-safe.</summary>
 public sealed class SegmentRecordLogFactory : IRecordLogFactory, IBuiltInRecordLogFactory
 {
     /// <inheritdoc/>

@@ -6,33 +6,33 @@ using Replication.Storage.Snapshots;
 
 namespace Replication.Hosting;
 
-/// <summary>Snapshot files: a state with its entry and its attachment, in which nodes hand states to each
-/// other.</summary>
-/// <remarks>For whoever writes an <see cref="ICheckpointedStateMachine"/>. All bytes are checksummed.</remarks>
+/// <summary>Reads and writes the checksummed files in which nodes transfer a state, with its entry and
+/// attachment.</summary>
+/// <remarks>Use it to implement <see cref="ICheckpointedStateMachine"/>.</remarks>
 public static class SnapshotFile
 {
-    /// <summary>Writes a file, in place of one that is there.</summary>
+    /// <summary>Creates or replaces a snapshot file.</summary>
     /// <param name="files">Where the file is.</param>
-    /// <param name="path">Its path; the directory is there.</param>
+    /// <param name="path">The file. Its directory must exist.</param>
     /// <param name="id">The last entry that the state holds.</param>
-    /// <param name="attachment">What belongs to the state.</param>
-    /// <param name="writeState">Writes the state, front to back.</param>
-    /// <remarks>The content is durable when this returns; the name is once the caller has synced the
-    /// directory.</remarks>
+    /// <param name="attachment">The host's data to store with the state.</param>
+    /// <param name="writeState">Writes the state to a stream that cannot seek.</param>
+    /// <remarks>The content is durable on return. Sync the directory to make the name durable.</remarks>
     /// <exception cref="StorageFailedException">The disk failed.</exception>
     public static void Write(
         IFileSystem files, string path, LogId id, ReadOnlyMemory<byte> attachment, Action<Stream> writeState) =>
         TryWrite(files, path, id, attachment, reserveBytes: 0, writeState);
 
-    /// <summary>Writes a file as <see cref="Write"/> does, unless the disk gets too full by it.</summary>
+    /// <summary>Like <see cref="Write"/>, but gives up if the disk becomes too full.</summary>
     /// <param name="files">Where the file is.</param>
-    /// <param name="path">Its path; the directory is there.</param>
+    /// <param name="path">The file. Its directory must exist.</param>
     /// <param name="id">The last entry that the state holds.</param>
-    /// <param name="attachment">What belongs to the state.</param>
-    /// <param name="reserveBytes">The free bytes of the disk below which the file is given up and deleted; looked at
-    /// every 16 MiB, and at the end.</param>
-    /// <param name="writeState">Writes the state, front to back. If there is no room its next write throws.</param>
-    /// <returns>Whether there is a file.</returns>
+    /// <param name="attachment">The host's data to store with the state.</param>
+    /// <param name="reserveBytes">The free space below which the file is deleted. It is checked every 16 MiB, and at
+    /// the end.</param>
+    /// <param name="writeState">Writes the state to a stream that cannot seek, and that throws once space is
+    /// short.</param>
+    /// <returns>Whether the file was written.</returns>
     /// <exception cref="StorageFailedException">The disk failed.</exception>
     public static bool TryWrite(
         IFileSystem files, string path, LogId id, ReadOnlyMemory<byte> attachment, long reserveBytes,
@@ -58,13 +58,13 @@ public static class SnapshotFile
         }
     }
 
-    /// <summary>Reads a file, to its end.</summary>
+    /// <summary>Reads and verifies a whole snapshot file.</summary>
     /// <param name="files">Where the file is.</param>
     /// <param name="path">Its path.</param>
-    /// <param name="read">Takes the entry, the attachment and the state, which is read front to back during the
+    /// <param name="read">Gets the entry, the attachment, and a stream of the state that is valid during the
     /// call.</param>
-    /// <remarks>No byte is handed out whose checksum doesn't fit; damage behind what was read is found after the
-    /// call.</remarks>
+    /// <remarks>The stream returns only verified bytes. Damage in the part that the callback leaves unread is reported
+    /// afterwards.</remarks>
     /// <exception cref="StorageCorruptedException">The file is damaged or not a snapshot file.</exception>
     /// <exception cref="NewerFormatException">A newer release wrote it.</exception>
     /// <exception cref="StorageFailedException">The disk failed, or there is no such file.</exception>

@@ -4,10 +4,8 @@ using Replication.Transport.InMemory;
 
 namespace Replication.Hosting;
 
-/// <summary>A network within one process, for tests and trials: nodes reach each other through queues; links can be
-/// cut.</summary>
-/// <remarks>Callable from any thread. Messages on a link arrive in order, together if they were sent together, and are
-/// not copied: they never change.</remarks>
+/// <summary>A network within one process, for tests. Its links can be cut. Thread-safe.</summary>
+/// <remarks>Each link delivers messages in order, without copying them.</remarks>
 public sealed class InMemoryNetwork
 {
     private readonly ConcurrentDictionary<NodeId, InMemoryTransport> _nodes = new();
@@ -18,8 +16,8 @@ public sealed class InMemoryNetwork
     /// <returns>Its transport, to be given to its host.</returns>
     public ITransport CreateTransport(NodeId nodeId) => new InMemoryTransport(this, nodeId);
 
-    /// <summary>Cuts the link from one node to another, in that direction only: what is sent is lost, both ends see a
-    /// broken connection.</summary>
+    /// <summary>Cuts the link from one node to another, in that direction only. Its messages are lost, and both nodes
+    /// see a broken connection.</summary>
     /// <param name="from">The sender.</param>
     /// <param name="to">The receiver.</param>
     public void Cut(NodeId from, NodeId to)
@@ -45,7 +43,7 @@ public sealed class InMemoryNetwork
         }
     }
 
-    /// <summary>Mends every link.</summary>
+    /// <summary>Restores all links.</summary>
     public void Heal() => _cuts.Clear();
 
     internal void Join(NodeId nodeId, InMemoryTransport transport)

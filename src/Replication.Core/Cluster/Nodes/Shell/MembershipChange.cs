@@ -5,20 +5,18 @@ using Replication.Storage.Identity;
 
 namespace Replication.Hosting;
 
-/// <summary>Which nodes a group takes in and lets go, in one change (thesis §4.3 joint consensus).</summary>
-/// <remarks>A node that lost its disk for good is replaced by naming the new one in <see cref="Voters"/> and the old
-/// one in
-/// <see cref="Removed"/>; the new node has a number of its own.</remarks>
+/// <summary>The nodes to add to a group and to remove from it, in one atomic change.</summary>
+/// <remarks>To replace a node that has lost its disk, list a node with a new id in <see cref="Voters"/>, and the old
+/// one in <see cref="Removed"/>.</remarks>
 public sealed class MembershipChange
 {
-    /// <summary>Gets the nodes that shall vote; one that is no member yet receives the log first, and votes when it has
-    /// caught up.</summary>
-    /// <value>None by default. A node that is a voter already gets the address and priority given here.</value>
+    /// <summary>Gets the nodes to make voters. A new member first catches up as a learner.</summary>
+    /// <value>Empty by default. An existing voter gets the address and priority given here.</value>
     public IReadOnlyList<ClusterMember> Voters { get; init; } = [];
 
-    /// <summary>Gets the nodes that shall receive the log and have no vote (thesis §4.2.1).</summary>
-    /// <value>None by default.</value>
-    /// <exception cref="ArgumentException">One of them is a witness, which has a vote and nothing else.</exception>
+    /// <summary>Gets the nodes to make learners, which receive the log but do not vote.</summary>
+    /// <value>Empty by default.</value>
+    /// <exception cref="ArgumentException">One of them is a witness.</exception>
     public IReadOnlyList<ClusterMember> Learners
     {
         get;
@@ -33,8 +31,8 @@ public sealed class MembershipChange
         }
     } = [];
 
-    /// <summary>Gets the nodes that shall leave; one that is no member is passed over.</summary>
-    /// <value>None by default.</value>
+    /// <summary>Gets the nodes to remove. Those that are not members are ignored.</summary>
+    /// <value>Empty by default.</value>
     public IReadOnlyList<NodeId> Removed { get; init; } = [];
 
     /// <summary>Gets or sets the node whose membership authorizes the change; none if it needs no such check.</summary>
