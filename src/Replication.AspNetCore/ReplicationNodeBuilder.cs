@@ -1,5 +1,4 @@
 using System.Diagnostics.CodeAnalysis;
-using System.Reflection;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
 using Replication.Hosting;
@@ -38,17 +37,8 @@ public sealed class ReplicationNodeBuilder
     public ReplicationNodeBuilder AddKeyValueStore(string name, Action<KeyValueStoreOptions> configure)
     {
         ArgumentNullException.ThrowIfNull(configure);
-        AddKeyValueStore(name).Services.Configure<ReplicationNodeOptions>(options =>
-        {
-            KeyValueStoreOptions copy = new();
-            foreach (PropertyInfo property in typeof(KeyValueStoreOptions).GetProperties())
-            {
-                property.SetValue(copy, property.GetValue(options.Host.StoreDefaults));
-            }
-
-            options.Host.StoreOverrides.TryAdd(name, copy);
-            configure(options.Host.StoreOverrides[name]);
-        });
+        AddKeyValueStore(name).Services
+            .Configure<ReplicationNodeOptions>(options => configure(options.Host.OverrideStore(name)));
         return this;
     }
 

@@ -38,7 +38,7 @@ public static class ReplicationServiceCollectionExtensions
         NamedServices.RequireFirst<ReplicationNode>(services, nameof(AddReplicationNode));
         NamedServices.RequireFirst<ReplicaHostAccess>(services, nameof(ReplicationServices.AddReplication));
         services.AddOptions<ReplicationNodeOptions>()
-            .Configure(options => new FlatSettings(configuration).Read(options))
+            .Configure(options => new NodeConfiguration(options).Read(configuration))
             .Configure(options => configure?.Invoke(options))
             .PostConfigure<IHostEnvironment>((options, environment) =>
                 NodeDefaults.Apply(options, environment, (configuration as IConfigurationSection)?.Path));

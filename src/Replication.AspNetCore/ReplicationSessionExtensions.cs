@@ -1,4 +1,3 @@
-using System.Diagnostics.CodeAnalysis;
 using System.Text.Json;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Http;
@@ -7,6 +6,7 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.DependencyInjection.Extensions;
 using Replication.Configuration;
 using Replication.Middleware;
+using Replication.Settings;
 using Replication.Stores;
 
 namespace Replication;
@@ -19,10 +19,6 @@ public static class ReplicationSessionExtensions
     /// <param name="services">The services.</param>
     /// <param name="configuration">The section with the <see cref="ReplicationSessionOptions"/>, if any.</param>
     /// <param name="configure">Changes the options after they are read.</param>
-    [DynamicDependency(ConfigurationReader.Bound, typeof(ReplicationSessionOptions))]
-    [DynamicDependency(ConfigurationReader.Bound, typeof(CookieBuilder))]
-    [DynamicDependency(ConfigurationReader.Bound, typeof(IList<string>))]
-    [DynamicDependency(ConfigurationReader.Bound, typeof(ICollection<string>))]
     public static IServiceCollection AddReplicationSessions(
         this IServiceCollection services, IConfiguration? configuration = null,
         Action<ReplicationSessionOptions>? configure = null)
@@ -40,7 +36,7 @@ public static class ReplicationSessionExtensions
         {
             if (configuration is not null)
             {
-                ConfigurationReader.Bind(configuration, options);
+                SessionSettings.All.Read(configuration, options);
             }
 
             configure?.Invoke(options);

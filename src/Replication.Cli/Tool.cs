@@ -63,18 +63,25 @@ internal static class Tool
         Command root = new Command(Name, "Runs, uses and operates a replicated key-value store.")
             .With([.. GroupedHelp.CreateOptions(), new VersionOption(), CommandLine.Json]);
         Array.ForEach(commands, root.Subcommands.Add);
+        ParseResult? parsed = null;
         try
         {
             NativeStartup.Apply();
             ArgumentEncoding.Check(args);
 
             // The commands handle signals themselves.
-            return await CommandLine.Parse(root, args).InvokeAsync(
+            parsed = CommandLine.Parse(root, args);
+            return await parsed.InvokeAsync(
                 new() { EnableDefaultExceptionHandler = false, ProcessTerminationTimeout = null });
         }
         catch (Exception e)
         {
             (ExitCode code, string message) = Explain(e);
+            if (code is ExitCode.BadSetting or ExitCode.BadCertificate or ExitCode.BadDirectory or ExitCode.BadAddress)
+            {
+                message = FlagNames.ToOrigins(message, SettingSources.OriginsOf(parsed));
+            }
+
             message = code is ExitCode.BadSetting or ExitCode.BadCertificate ? Excerpt.OfMessage(message) : message;
             string line = string.Join(' ', message.Split(
                 ['\r', '\n'], StringSplitOptions.RemoveEmptyEntries | StringSplitOptions.TrimEntries));

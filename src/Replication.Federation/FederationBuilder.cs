@@ -21,7 +21,7 @@ public sealed class FederationBuilder
     /// <typeparam name="TOptions">What the other keys of such a source are bound to.</typeparam>
     /// <param name="type">The value, such as <c>postgresql</c>.</param>
     /// <param name="create">Creates a source, which the reader disposes.</param>
-    public FederationBuilder AddSourceType<[DynamicallyAccessedMembers(ConfigurationValues.Bound)] TOptions>(
+    public FederationBuilder AddSourceType<[DynamicallyAccessedMembers(SourceOptionsBinder.Bound)] TOptions>(
         string type, Func<IServiceProvider, TOptions, IFederatedSource> create)
         where TOptions : class
     {

@@ -116,7 +116,7 @@ public sealed class GrpcTransportOptions
     public IConfigurationSection? ListenSection
     {
         get => null;
-        set => Listen = GrpcTransportOptionsBinding.EndPoint(value, Listen);
+        set => Listen = value is null ? Listen : GrpcTransportOptionsBinding.EndPoint(value, Listen);
     }
 
     /// <summary>For the configuration binder only: fills <see cref="PeerAddresses"/>.</summary>

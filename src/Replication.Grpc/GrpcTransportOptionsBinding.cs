@@ -1,8 +1,8 @@
-using System.Globalization;
 using System.Net;
 using Microsoft.Extensions.Configuration;
-using Replication.Primitives;
+using Replication.Parsing;
 using Replication.Raft.Primitives;
+using Replication.Settings;
 
 namespace Replication.Grpc;
 
@@ -10,53 +10,25 @@ namespace Replication.Grpc;
 internal static class GrpcTransportOptionsBinding
 {
     /// <summary>Parses <c>IP:PORT</c>, or an object with <c>Address</c> and <c>Port</c>.</summary>
-    public static IPEndPoint EndPoint(IConfigurationSection? section, IPEndPoint current)
+    public static IPEndPoint EndPoint(IConfigurationSection section, IPEndPoint current)
     {
-        const string Expected = "IP:PORT, such as 0.0.0.0:7001 or [::1]:7001";
-        if (section?.Value?.Trim() is { } text)
-        {
-            // The parser also accepts an address without a port, and reads "7001" as an address.
-            bool hasPort = text.Count(c => c == ':') == 1 || text.Contains("]:", StringComparison.Ordinal);
-            current = hasPort && IPEndPoint.TryParse(text, out IPEndPoint? parsed)
-                ? parsed
-                : throw Invalid(section, Expected);
-        }
-
-        foreach (IConfigurationSection part in section?.GetChildren() ?? [])
-        {
-            current = part.Key.ToUpperInvariant() switch
-            {
-                "ADDRESS" when IPAddress.TryParse(part.Value, out IPAddress? ip) => new(ip, current.Port),
-                "PORT" when ushort.TryParse(part.Value, out ushort port) => new(current.Address, port),
-                _ => throw Invalid(part, Expected),
-            };
-        }
-
-        return current;
+        SettingKey key = SettingKey.Of(section);
+        key.Only("Address", "Port");
+        current = (key with { Children = [] }).Parse(SettingText.EndPoint, current);
+        return new(
+            key["Address"].Parse(SettingText.Ip, current.Address), key["Port"].Parse(SettingText.Port, current.Port));
     }
 
     /// <summary>Adds the entries of an object that maps node ids to addresses.</summary>
     public static void Addresses(IConfigurationSection? section, IDictionary<NodeId, Uri> addresses)
     {
-        const string Expected = """node ids from 1 with their addresses, such as { "2": "https://node2:7001" }""";
-        if (section?.Value is { Length: > 0 })
+        // The binder may not have read the certificate yet, so an address needs its scheme.
+        foreach (SettingKey entry in section is null ? [] : SettingKey.Of(section).Elements)
         {
-            throw Invalid(section, Expected);
-        }
-
-        foreach (IConfigurationSection entry in section?.GetChildren() ?? [])
-        {
-            if (!int.TryParse(entry.Key, NumberStyles.None, CultureInfo.InvariantCulture, out int node) || node == 0
-                || !Uri.TryCreate(entry.Value, UriKind.Absolute, out Uri? address)
-                || address is not { Scheme: "http" or "https", PathAndQuery: "/" })
-            {
-                throw Invalid(entry, Expected);
-            }
-
-            addresses[new NodeId(node)] = address;
+            NodeId node = entry.At(() => SettingText.Node(entry.Name));
+            addresses[node] = entry.Text.Contains("://", StringComparison.Ordinal)
+                ? entry.At(() => SettingText.Address(entry.Text))
+                : throw entry.Invalid("an address such as https://node2:7001 is expected");
         }
     }
-
-    private static InvalidOperationException Invalid(IConfigurationSection section, string expected) =>
-        new($"Configuration value '{Excerpt.Of(section.Value)}' at '{section.Path}' is invalid. Expected {expected}.");
 }

@@ -1,3 +1,4 @@
+using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Options;
@@ -23,8 +24,8 @@ public sealed class ConfigurationTests : Applications
     [InlineData(Valid + "Host:HeartbeatInterval=00:00:00", "HeartbeatInterval")]
     [InlineData(Valid + "Host:NodeId=2", "instead of Host:")]
     [InlineData(Valid + "Transport:Listen=7001", "Replication:Transport:Listen")]
-    [InlineData(Valid + "Members:2=localhost", "Expected HOST:PORT")]
-    [InlineData(Valid + "Members:0=localhost:7002", "node ids from 1")]
+    [InlineData(Valid + "Members:2=localhost", "is not HOST:PORT")]
+    [InlineData(Valid + "Members:0=localhost:7002", "a node id of at least 1")]
     [InlineData(Valid + "Members:2=localhost:7001", "repeats an id or an address")]
     [InlineData(Valid + "Members:2:Adress=localhost:7002", "'Replication:Members:2:Adress' is unknown")]
     [InlineData(Valid + "Members:2=node2.invalid:7001", "Transport:AllowPlaintextBeyondLoopback")]
@@ -93,7 +94,7 @@ public sealed class ConfigurationTests : Applications
     [InlineData("Endpoints:0=localhost", "Replication:Endpoints:0")]
     [InlineData("Endpoints=localhost:7001 CallTimout=1", "CallTimout")]
     [InlineData("Endpoints=localhost:7001 LinkedCluster:Endpoint=localhost:7002", "LinkedCluster:Endpoint' is unknown")]
-    [InlineData("Endpoints=localhost:7001 LinkedCluster:ClusterId=west", "Expected a UUID")]
+    [InlineData("Endpoints=localhost:7001 LinkedCluster:ClusterId=west", "a UUID other than zero is expected")]
     public async Task A_client_is_validated_at_start(string settings, string message)
     {
         Exception error = await Assert.ThrowsAnyAsync<Exception>(
@@ -106,6 +107,24 @@ public sealed class ConfigurationTests : Applications
     [InlineData("Host:LogBytesMax=8589934592", true)]
     public void The_log_limit_counts_as_set_only_if_the_configuration_names_it(string setting, bool isSet) =>
         Assert.Equal(isSet, Read(Valid + setting).Host.HasLogLimit);
+
+    [Fact]
+    public void Session_options_come_from_their_section()
+    {
+        IConfiguration section = new ConfigurationBuilder().AddInMemoryCollection(
+        [
+            new("HeaderName", null), new("UseCookie", "no"), new("SigningKeys:0", "a"), new("SigningKeys:1", "b"),
+            new("Cookie:Name", "shop"), new("Cookie:SameSite", "strict"), new("Cookie:MaxAge", "1.00:00:00"),
+        ]).Build();
+        using ServiceProvider provider = new ServiceCollection().AddReplicationSessions(section).BuildServiceProvider();
+
+        ReplicationSessionOptions read = provider.GetRequiredService<IOptions<ReplicationSessionOptions>>().Value;
+
+        Assert.Equal(("", false, "a,b"), (read.HeaderName, read.UseCookie, string.Join(',', read.SigningKeys)));
+        Assert.Equal("shop Strict 1.00:00:00", $"{read.Cookie.Name} {read.Cookie.SameSite} {read.Cookie.MaxAge}");
+        Assert.Empty(read.Cookie.GetType().GetProperties().Select(property => $"Cookie:{property.Name}")
+            .Except(Configuration.SessionSettings.All.Select(row => row.Path)));
+    }
 
     private ReplicationNodeOptions Read(string settings) =>
         Build(settings).Services.GetRequiredService<IOptions<ReplicationNodeOptions>>().Value;

@@ -39,6 +39,7 @@ public class GrpcTransportOptionsBindingTests
             Assert.Equal("x", property.GetValue(Bind($"CertificateFiles:{property.Name}", "x").CertificateFiles)));
         Assert.All(typeof(AccessOptions).GetProperties(), property =>
             Assert.Equal("x", $"{property.GetValue(Bind($"Access:{property.Name}", "x").Access)}"));
+        Assert.Equal("127.0.0.1:7", Bind("Listen", "localhost:7").Listen.ToString());
         Assert.Equal("127.0.0.1:7", Bind("Listen:Port", "7").Listen.ToString());
         Assert.Equal("127.0.0.2:0", Bind("Listen:Address", "127.0.0.2").Listen.ToString());
         Assert.False(Bind("Listen:Port", "7").UsesTls);
@@ -60,7 +61,7 @@ public class GrpcTransportOptionsBindingTests
 
     [Theory]
     [InlineData("Listen", "7001")]
-    [InlineData("Listen", "localhost:7001")]
+    [InlineData("Listen", "node1:7001")]
     [InlineData("Listen", "127.0.0.1:70000")]
     [InlineData("Listen:Host", "127.0.0.1")]
     [InlineData("PeerAddresses", "http://localhost:7")]

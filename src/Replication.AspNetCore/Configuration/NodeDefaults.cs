@@ -1,6 +1,7 @@
 using System.Net;
 using Microsoft.Extensions.Hosting;
 using Replication.Grpc.Founding;
+using Replication.Grpc.Settings;
 using Replication.Hosting;
 using Replication.Lifetime;
 using Replication.Raft.Quorums;
@@ -49,7 +50,7 @@ internal static class NodeDefaults
                 + $"{string.Join(", ", options.Members.Select(member => $"{member.NodeId}={member.Address}"))}.");
             string? problem = Locate(options);
             Require(problem is null, problem!);
-            options.Host.ClusterId = Grpc.NodeSettingKeys.ClusterIdOf(options.ClusterName!);
+            options.Host.ClusterId = ClusterText.IdOf(options.ClusterName!);
             options.Host.ClusterName = options.ClusterName;
             options.Host.NodeId = new(options.NodeId);
             foreach (ClusterMember member in options.Members)
@@ -93,7 +94,7 @@ internal static class NodeDefaults
             return e.Message;
         }
 
-        listen = self is not null ? Grpc.NodeSettingKeys.ListenAddress(listen, self.Address)
+        listen = self is not null ? SharedSettings.ListenAddress(listen, self.Address)
             : options.Join ? null
             : SharedSettings.ListenAddress(options.Members, listen);
         if (listen is null)

@@ -81,6 +81,7 @@ internal sealed partial class ConfigValues(string directory, Func<string, string
                     setting.Apply(settings, setting.Form is "FILE" or "PATH" ? FullPath(text) : text);
                     return settings;
                 });
+                settings.Origins[setting.Option] = $"'{KeyOf(setting)}' in the gateway's file";
             }
         }
     }

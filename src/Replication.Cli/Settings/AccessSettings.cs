@@ -5,24 +5,6 @@ namespace Replication.Cli.Settings;
 /// <summary>The settings for the access policy and for bearer tokens.</summary>
 internal static class AccessSettings
 {
-    public static readonly Setting[] Server =
-    [
-        new("Policy", "PATH", "YAML access policy; without it every client may use all data",
-            (s, t) => s.Network.Access.PolicyFile = Path(t)),
-        new("AuditLog", "NAME", "one of --logs that also receives audit events",
-            (s, t) => s.Network.Access.AuditLog = t.Trim()),
-        new("TokenKeys", "PATH", "JWKS or PEM file of the keys that verify bearer tokens",
-            (s, t) => s.Network.Access.TokenKeysFile = Path(t)),
-        new("TokenAuthority", "URL", "OpenID Connect provider that publishes those keys", (s, t) =>
-            s.Network.Access.TokenAuthority = Uri.TryCreate(t, UriKind.Absolute, out Uri? address)
-                ? address
-                : throw new FormatException("an https address is expected")),
-        new("TokenIssuer", "TEXT", "required issuer of tokens (default: the provider's)",
-            (s, t) => s.Network.Access.TokenIssuer = t.Trim()),
-        new("TokenAudience", "TEXT", "required audience of tokens",
-            (s, t) => s.Network.Access.TokenAudience = t.Trim()),
-    ];
-
     public static readonly Setting[] Client =
     [
         new("TokenFile", "PATH", "file with the bearer token that a client sends",

@@ -1,13 +1,14 @@
 using System.Net;
 using Replication.Cli.Http;
 using Replication.Grpc;
+using Replication.Grpc.Settings;
 using Replication.Hosting;
 using Replication.Storage.Identity;
 
 namespace Replication.Cli.Settings;
 
 /// <summary>Everything a node process is told, from file, environment and command line together.</summary>
-internal sealed class NodeSettings
+internal sealed class NodeSettings : INodeSettings
 {
     /// <summary>Gets or sets where the node keeps its files.</summary>
     public string DataDirectory { get; set; } = "";
@@ -87,6 +88,19 @@ internal sealed class NodeSettings
 
     /// <summary>Gets the settings of the network.</summary>
     public GrpcTransportOptions Network { get; } = new();
+
+    /// <summary>Gets, by flag, the key, variable or flag that last gave each setting.</summary>
+    public Dictionary<string, string> Origins { get; } = [];
+
+    GrpcTransportOptions INodeSettings.Transport => Network;
+
+    string INodeSettings.ClusterName { set => (Host.ClusterId, Host.ClusterName) = (ClusterText.IdOf(value), value); }
+
+    int INodeSettings.NodeId { set => Host.NodeId = new(value); }
+
+    void INodeSettings.AddMember(ClusterMember member) => Members[member.NodeId.Value] = member;
+
+    void INodeSettings.ClearMembers() => Members.Clear();
 
     /// <summary>Gets members with the priorities that their groups shall go by.</summary>
     public IReadOnlyList<ClusterMember> Ranked(IEnumerable<ClusterMember> members) =>

@@ -1,10 +1,13 @@
 using System.Collections;
 using System.CommandLine;
+using System.Runtime.CompilerServices;
 using System.Text;
 using System.Text.Json;
 using Microsoft.Extensions.Configuration;
-using Replication.Parsing;
+using Replication.Grpc.Founding;
 using Replication.Primitives;
+using Replication.Settings;
+using Assignment = Replication.Settings.Assignment<Replication.Cli.Settings.NodeSettings>;
 
 namespace Replication.Cli.Settings;
 
@@ -13,7 +16,9 @@ namespace Replication.Cli.Settings;
 internal static class SettingSources
 {
     private const string Section = "Replication";
-    private const string EnvironmentPrefix = "REPLICATION__";
+    private const string Variable = "REPLICATION";
+
+    private static readonly ConditionalWeakTable<ParseResult, NodeSettings> Results = [];
 
     // A client command must not take over the identity of a service whose environment it shares.
     private static readonly string[] ServiceKeys =
@@ -43,7 +48,7 @@ internal static class SettingSources
                 ExitCode.BadSetting, $"{unread} is no longer read. Rename it and pass it with --config, or delete it.");
         }
 
-        return Apply(
+        return Apply(parsed,
         [
             .. parsed.ValuesOf(SettingOptions.Config).SelectMany(FromFile),
             .. FromEnvironment(environment),
@@ -52,7 +57,11 @@ internal static class SettingSources
     }
 
     /// <summary>Reads the command line alone.</summary>
-    public static NodeSettings ReadCommandLine(ParseResult parsed) => Apply([.. FromCommandLine(parsed)]);
+    public static NodeSettings ReadCommandLine(ParseResult parsed) => Apply(parsed, [.. FromCommandLine(parsed)]);
+
+    /// <summary>Gets the <see cref="NodeSettings.Origins"/> of the settings that a command has read.</summary>
+    public static IReadOnlyDictionary<string, string> OriginsOf(ParseResult? parsed) =>
+        parsed is not null && Results.TryGetValue(parsed, out NodeSettings? settings) ? settings.Origins : [];
 
     private static Assignment[] FromFile(string path)
     {
@@ -69,11 +78,7 @@ internal static class SettingSources
             using MemoryStream file = new(json);
             IConfigurationRoot root = new ConfigurationBuilder().AddJsonStream(file).Build();
             CheckSection(root, path);
-            return FromEntries(
-                key => $"{path}: {Section}:{key}",
-                from pair in root.GetSection(Section).AsEnumerable(makePathsRelative: true)
-                where pair.Key.Length > 0 && pair.Value is not null
-                select new Entry(pair.Key.Split(':'), pair.Value!, $"{path}: {Section}:{pair.Key}"));
+            return SettingTable.Keys.Collect(SettingKey.Of(root.GetSection(Section), ToolSource.File(path)));
         }
         catch (Exception e) when (e is JsonException or FormatException or InvalidOperationException or IOException
             or UnauthorizedAccessException)
@@ -109,7 +114,8 @@ internal static class SettingSources
         string? problem =
             !hasSection ? $"the section \"{Section}\" is missing (top-level keys: [{string.Join(", ", keys)}])"
             : root[Section] is { Length: > 0 } ? $"\"{Section}\" is not an object"
-            : keys.FirstOrDefault(key => Find(key) is not null) is { } stray ? $"\"{stray}\" is outside the section"
+            : keys.Intersect(SettingTable.All.Select(setting => setting.Name), StringComparer.OrdinalIgnoreCase)
+                .FirstOrDefault() is { } stray ? $"\"{stray}\" is outside the section"
             : root.GetSection(Section).AsEnumerable().FirstOrDefault(pair => pair.Value?.Contains('\uFFFD') == true).Key
                 is { } garbled ? $"{garbled} is not valid UTF-8"
             : null;
@@ -120,105 +126,60 @@ internal static class SettingSources
         }
     }
 
-    private static Setting? Find(string name) =>
-        SettingTable.All.FirstOrDefault(setting => setting.Name.Equals(name, StringComparison.OrdinalIgnoreCase));
+    private static Assignment[] FromEnvironment(IDictionary environment)
+    {
+        IConfigurationRoot root = new ConfigurationBuilder().AddInMemoryCollection().Build();
+        foreach (string name in environment.Keys.Cast<string>()
+            .Where(name => name.StartsWith($"{Variable}__", StringComparison.OrdinalIgnoreCase)))
+        {
+            root[name.Replace("__", ":", StringComparison.Ordinal)] = (string?)environment[name] ?? "";
+        }
 
-    private static Assignment[] FromEnvironment(IDictionary environment) => FromEntries(
-        key => EnvironmentPrefix + key.Replace(":", "__", StringComparison.Ordinal),
-        from name in environment.Keys.Cast<string>()
-        where name.StartsWith(EnvironmentPrefix, StringComparison.OrdinalIgnoreCase)
-        let key = name[EnvironmentPrefix.Length..].Replace("__", ":", StringComparison.Ordinal)
-        select new Entry(key.Split(':'), (string?)environment[name] ?? "", name));
+        return SettingTable.Keys.Collect(SettingKey.Of(root.GetSection(Variable), ToolSource.Environment));
+    }
 
     private static IEnumerable<Assignment> FromCommandLine(ParseResult parsed) =>
         from setting in SettingTable.All
-        from value in parsed.ValuesOf(setting.Option)
-        select new Assignment(setting, value, setting.Option);
+        let flag = setting.Option
+        from value in parsed.ValuesOf(flag)
+        select new Assignment(setting, new(flag, value, [], ToolSource.Flags), IsFlat: true);
 
-    private static Assignment[] FromEntries(Func<string, string> sourceOf, IEnumerable<Entry> entries)
-    {
-        ILookup<bool, Entry> isNested = entries.ToLookup(entry => NestedSettings.IsRoot(entry.Key[0]));
-        Assignment[] flat = FromFlatEntries(isNested[false]);
-        Assignment[] nested = new NestedSettings(sourceOf).Read(
-            isNested[true].Select(entry => KeyValuePair.Create(string.Join(':', entry.Key), (string?)entry.Value)));
-        foreach (Assignment first in flat.Where(assignment => !assignment.Setting.IsPerNode))
-        {
-            if (Array.Find(nested, other => other.Setting.Name == first.Setting.Name) is { } second)
-            {
-                throw new NodeException(
-                    ExitCode.BadSetting, $"{first.Source} and {second.Source} are the same setting. Remove one.");
-            }
-        }
-
-        return [.. nested, .. flat];
-    }
-
-    private static Assignment[] FromFlatEntries(IEnumerable<Entry> entries) =>
-    [
-        .. entries.OrderBy(entry => string.Join(':', entry.Key), ConfigurationKeyComparer.Instance)
-            .GroupBy(entry => entry.Key[0], StringComparer.OrdinalIgnoreCase)
-            .SelectMany(group => FromEntriesOfOneSetting([.. group])),
-    ];
-
-    private static IEnumerable<Assignment> FromEntriesOfOneSetting(Entry[] entries)
-    {
-        Entry first = entries[0];
-        Setting setting = Find(first.Key[0]) ?? throw new NodeException(ExitCode.BadSetting,
-            $"{first.Source} is not a setting"
-            + Spelling.Hint(first.Key[0], [.. SettingTable.All.Select(known => known.Name), .. NestedSettings.Roots])
-            + "; see --help.");
-
-        // Array indexes start at 0 and node ids at 1.
-        bool isArray = first.Key is [_, "0"]
-            && entries.All(entry => entry.Key is [_, string index] && index.All(char.IsAsciiDigit));
-        if (isArray && setting.IsList)
-        {
-            return [new(setting, string.Join(',', entries.Select(entry => entry.Value)), first.Source)];
-        }
-
-        string form = setting.IsPerNode ? "one string per node id"
-            : setting.Name == StoreSettings.Overrides ? "an object of settings per store"
-            : setting.IsList ? "either one string or an array of strings"
-            : "a single value, not an array or an object";
-        return entries.Select(entry => new Assignment(setting, ValueOf(entry), entry.Source));
-
-        string ValueOf(Entry entry) => entry.Key switch
-        {
-            [_] => entry.Value,
-            [_, string node] when setting.IsPerNode => isArray ? entry.Value : $"{node}={entry.Value}",
-            [_, string store, string name] when setting.Name == StoreSettings.Overrides =>
-                $"{store}:{name}={entry.Value}",
-            _ => throw new NodeException(
-                ExitCode.BadSetting, $"{entry.Source} is not a setting: {setting.Name} takes {form}; see --help."),
-        };
-    }
-
-    private static NodeSettings Apply(Assignment[] assignments)
+    private static NodeSettings Apply(ParseResult parsed, Assignment[] assignments)
     {
         NodeSettings settings = new();
-
-        // Certificates come first, because they decide the scheme of an address that has none. So does the timing
-        // preset, which single settings override. The sort is stable.
-        foreach ((Setting setting, string value, string source) in
-            assignments.OrderBy(a => a.Setting.Name is not ("Certificate" or "Authority" or "Timing"))
-                .ThenBy(a => a.Setting.Name == StoreSettings.Overrides))
+        assignments = Array.FindAll(assignments, assignment => assignment.Key.Exists);
+        SettingReader.Apply(assignments, settings);
+        if (Array.Exists(assignments, assignment => assignment.Setting.Path == "Members"))
         {
-            try
-            {
-                foreach (string part in setting.IsPerNode ? SettingText.SplitNodes(value) : [value])
-                {
-                    setting.Apply(settings, part);
-                }
-            }
-            catch (Exception e) when (e is FormatException or InvalidOperationException)
-            {
-                throw new NodeException(ExitCode.BadSetting, $"{source} is \"{value}\": {e.Message.TrimEnd('.')}.", e);
-            }
+            ActAsApplication(settings, assignments);
         }
 
-        NestedSettings.ApplyDefaults(settings, assignments);
+        foreach ((Setting setting, SettingKey key, _) in assignments)
+        {
+            settings.Origins[setting.Option] = ((ToolSource)key.Source).NameOf(key);
+        }
+
+        Results.AddOrUpdate(parsed, settings);
         return settings;
     }
 
-    private sealed record Entry(string[] Key, string Value, string Source);
+    // Fills in what an application with the same file would.
+    private static void ActAsApplication(NodeSettings settings, Assignment[] given)
+    {
+        settings.DataDirectory = Has("DataDirectory") ? settings.DataDirectory : "data";
+        settings.WaitForBootstrap |= !Has("WaitForBootstrap") && !settings.Join;
+        if (!Has("Endpoints"))
+        {
+            settings.Change.Endpoints = [.. settings.Members.Values.Select(member => member.Address)];
+        }
+
+        // Under the flat name, port 0 takes a free port instead of the member's.
+        if (!Array.Exists(given, assignment => assignment is { Setting.Name: "Listen", IsFlat: true })
+            && settings.Members.TryGetValue(settings.Host.NodeId.Value, out var self))
+        {
+            settings.Listen = SharedSettings.ListenAddress(settings.Listen, self.Address);
+        }
+
+        bool Has(string name) => Array.Exists(given, assignment => assignment.Setting.Name == name);
+    }
 }

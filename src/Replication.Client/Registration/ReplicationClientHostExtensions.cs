@@ -1,7 +1,7 @@
 using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.Hosting;
-using Replication.Configuration;
 using Replication.Grpc;
+using Replication.Settings;
 
 namespace Replication;
 
@@ -29,11 +29,7 @@ public static class ReplicationClientHostExtensions
             if (!string.IsNullOrWhiteSpace(key.Value))
             {
                 options.Endpoints.Clear();
-                foreach (string address in ConfigurationReader.Items(key))
-                {
-                    options.Endpoints.Add(
-                        ConfigurationReader.Address(key, address, options.CertificateFiles is not null));
-                }
+                SettingKey.Of(key).At(() => ClientSettings.AddEndpoints(options, key.Value));
             }
 
             configure?.Invoke(options);

@@ -2,9 +2,9 @@ using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
-using Replication.Configuration;
 using Replication.Grpc;
 using Replication.Grpc.Remote;
+using Replication.Settings;
 using Replication.Stores;
 
 namespace Replication;
@@ -29,7 +29,7 @@ public static class ReplicationClientServiceCollectionExtensions
         ArgumentNullException.ThrowIfNull(configuration);
         NamedServices.RequireFirst<ReplicationClient>(services, nameof(AddReplicationClient));
         services.AddOptions<ReplicationClientOptions>()
-            .Configure(options => ConfigurationReader.Read(configuration, options))
+            .Configure(options => ClientSettings.All.Read(configuration, options))
             .Configure(options => configure?.Invoke(options))
             .PostConfigure(ReplicationClientOptionsValidation.Validate)
             .ValidateOnStart();
@@ -43,15 +43,15 @@ public static class ReplicationClientServiceCollectionExtensions
             provider.GetRequiredService<ProducerFlushService>().Add([client]);
             return client;
         });
-        if (configuration.GetSection(ConfigurationReader.LinkedCluster) is var linked && linked.Exists())
+        if (configuration.GetSection(ClientSettings.LinkedCluster) is var linked && linked.Exists())
         {
             services.PostConfigure<ReplicationClientOptions>(
-                first => ReplicationClientOptionsValidation.Validate(ConfigurationReader.ReadLinked(linked, first)));
+                first => ReplicationClientOptionsValidation.Validate(ClientSettings.ReadLinked(linked, first)));
             services.AddSingleton(provider =>
             {
                 var first = provider.GetRequiredService<IOptions<ReplicationClientOptions>>().Value;
                 GeoReplicationClient client =
-                    new(first, ConfigurationReader.ReadLinked(linked, first), provider.GetService<ILoggerFactory>());
+                    new(first, ClientSettings.ReadLinked(linked, first), provider.GetService<ILoggerFactory>());
                 provider.GetRequiredService<ProducerFlushService>().Add([.. client.Clusters]);
                 return client;
             });

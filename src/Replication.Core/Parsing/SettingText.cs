@@ -59,6 +59,17 @@ internal static partial class SettingText
             ? value
             : throw new FormatException("IP:PORT is expected, such as 127.0.0.1:7001 or 0.0.0.0:7001 or [::1]:7001");
 
+    public static IPAddress Ip(string text) =>
+        IPAddress.TryParse(text, out IPAddress? ip) ? ip : throw new FormatException("an IP address is expected");
+
+    public static int Port(string text) => ushort.TryParse(text, CultureInfo.InvariantCulture, out ushort port)
+        ? port
+        : throw new FormatException("a port from 0 to 65535 is expected");
+
+    public static Uri Url(string text) => Uri.TryCreate(text, UriKind.Absolute, out Uri? address)
+        ? address
+        : throw new FormatException("an https address is expected");
+
     public static Uri Address(string text, string defaultScheme = "http")
     {
         const string Expected = "an address such as http://127.0.0.1:7001 or https://node1.example:7001 is expected";
@@ -71,8 +82,7 @@ internal static partial class SettingText
         }
 
         return Uri.TryCreate(text, UriKind.Absolute, out Uri? value)
-            && value.Scheme is "http" or "https"
-            && value.PathAndQuery == "/"
+            && value is { Scheme: "http" or "https", PathAndQuery: "/", UserInfo: "", Fragment: "" }
             ? value
             : throw new FormatException(Expected);
     }
@@ -136,29 +146,27 @@ internal static partial class SettingText
     // An empty text, such as an unset shell variable, is refused: it would parse as the weakest rule.
     public static CopyRule Rule(string text) => CopyRule.Parse(string.Join(',', Names(text)));
 
-    public static (string Group, string Rule)[] GroupRules(string text) =>
-    [
-        .. text.Split(';', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries).Select(
-            part => part.Split(':', 2) is [{ Length: > 0 } group, string rule]
-                ? (group, string.Join(',', Names(rule)))
-                : throw new FormatException("GROUP:RULE is expected, separated by semicolons")),
-    ];
+    public static (string Group, CopyRule Rule) GroupRule(string text) =>
+        text.Split(':', 2) is [{ Length: > 0 } group, string rule]
+            ? (group, Rule(rule))
+            : throw new FormatException("GROUP:RULE is expected, separated by semicolons");
 
     /// <summary>Splits <c>east=a:1,b:1;west=c:1</c>. A comma may stand for the semicolon.</summary>
-    public static (string Name, string Addresses)[] Clusters(string text, string defaultScheme) =>
-    [
-        .. ClusterSeparator().Split(text.Trim(' ', ';')).Where(part => part.Length > 0).Select(
-            part => part.Split('=', 2, StringSplitOptions.TrimEntries) is [{ Length: > 0 } name, { Length: > 0 } list]
-                ? (name, Addresses(list, defaultScheme))
-                : throw new FormatException("NAME=ADDRESSES is expected, such as east=e1:7001,e2:7001;west=w1:7001")),
-    ];
+    public static IEnumerable<string> SplitClusters(string text) =>
+        ClusterSeparator().Split(text.Trim(' ', ';')).Where(part => part.Length > 0);
+
+    public static (string Name, string Addresses) NamedCluster(string text, string defaultScheme) =>
+        text.Split('=', 2, StringSplitOptions.TrimEntries) is [{ Length: > 0 } name, { Length: > 0 } list]
+            ? (name, Addresses(list, defaultScheme))
+            : throw new FormatException("NAME=ADDRESSES is expected, such as east=e1:7001,e2:7001;west=w1:7001");
 
     /// <summary>Checks a comma-separated list of addresses, and gives each a scheme.</summary>
     public static string Addresses(string text, string defaultScheme) =>
         string.Join(',', Items(text).Select(address => Address(address, defaultScheme).OriginalString));
 
     public static (string Store, string Name, string Value) StoreOverride(string text) =>
-        text.Split([':', '='], 3, StringSplitOptions.TrimEntries) is [string store, string name, string value]
+        text.Split(':', 2, StringSplitOptions.TrimEntries) is [string store, string setting]
+            && setting.Split([':', '='], 2, StringSplitOptions.TrimEntries) is [string name, string value]
             ? (store, name, value)
             : throw new FormatException("STORE:NAME=VALUE is expected, such as cache:max-leases=100");
 
@@ -188,6 +196,9 @@ internal static partial class SettingText
 
     public static string[] Items(string text) =>
         text.Split(',', StringSplitOptions.RemoveEmptyEntries | StringSplitOptions.TrimEntries);
+
+    public static string Word(string text) =>
+        text.Trim() is { Length: > 0 } word ? word : throw new FormatException("a non-empty value is expected");
 
     public static string Path(string text) =>
         text.Length > 0 ? text : throw new FormatException("a path is expected");

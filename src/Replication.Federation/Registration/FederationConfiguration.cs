@@ -2,11 +2,12 @@ using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
 using Replication.Kv;
 using Replication.Parsing;
+using Replication.Settings;
 
 namespace Replication.Federation.Registration;
 
 /// <summary>Reads sources and mounts from configuration. The keys are those of a gateway's file.</summary>
-internal sealed class FederationConfiguration(IConfiguration root)
+internal sealed class FederationConfiguration(IConfiguration configuration)
 {
     public static readonly string[] SourceKeys =
         ["Type", "Region", "Timeout", "MaxConcurrency", "MaxQueue", "BreakDuration"];
@@ -21,52 +22,57 @@ internal sealed class FederationConfiguration(IConfiguration root)
 
     public void Read(IServiceProvider provider, FederationOptions options)
     {
+        SettingKey root = SettingKey.Of(configuration);
         root.Only("Store", "Region", "HedgeBudget", "Sources", "Mounts");
         root.Set("Store", text => options.Store = text);
         root.Set("Region", text => options.Region = text);
         root.Set("HedgeBudget", text => options.HedgeBudget = Quantities.Ratio(text));
-        IConfigurationSection sources = root.GetSection("Sources");
-        foreach (string name in Sources.Keys.Union(sources.GetChildren().Select(each => each.Key), Sources.Comparer))
+        SettingKey sources = root["Sources"];
+        foreach (string name in Sources.Keys.Union(sources.Children.Select(each => each.Name), Sources.Comparer))
         {
-            IConfigurationSection section = sources.GetSection(name);
+            SettingKey section = sources[name];
             SourceOptions source =
-                section.At(() => options.AddSource(name, Create(provider, section), section["Region"]));
+                section.At(() => options.AddSource(name, Create(provider, section, sources), section["Region"].Value));
             section.Set("Timeout", text => source.Timeout = Quantities.Duration(text));
             section.Set("BreakDuration", text => source.BreakDuration = Quantities.Duration(text));
             section.Set("MaxConcurrency", text => source.MaxConcurrency = Quantities.Count(text));
             section.Set("MaxQueue", text => source.MaxQueue = Quantities.Count(text));
         }
 
-        foreach (IConfigurationSection section in root.GetSection("Mounts").GetChildren())
+        foreach (SettingKey section in root["Mounts"].Children)
         {
             AddMount(section, options);
         }
     }
 
-    private static void AddMount(IConfigurationSection section, FederationOptions options)
+    private static void AddMount(SettingKey section, FederationOptions options)
     {
         section.Only("Prefix", "Sources", "SourcePrefix", "Consistency", "Required", "Union", "Placement", "Egress");
 
         // Configuration keys ignore case, so the names of sources do too.
-        IEnumerable<string> names = section.List("Sources").Select(name => options.Sources.Keys
+        IEnumerable<string> names = Items(section["Sources"]).Select(name => options.Sources.Keys
             .FirstOrDefault(known => known.Equals(name, StringComparison.OrdinalIgnoreCase), name));
         MountOptions mount = section.At(() => options.Mount(section.Required("Prefix"), names));
         section.Set("SourcePrefix", text => mount.SourcePrefix = text);
-        section.Set("Required", text => mount.Required = bool.Parse(text));
-        section.Set("Union", text => mount.Union = bool.Parse(text));
-        if (section.List("Consistency") is [_, ..] levels)
+        section.Set("Required", text => mount.Required = SettingText.Flag(text));
+        section.Set("Union", text => mount.Union = SettingText.Flag(text));
+        if (Items(section["Consistency"]) is [_, ..] levels)
         {
-            mount.Consistency =
-                section.GetSection("Consistency").At(() => ReadConsistency.Parse(string.Join(',', levels)));
+            mount.Consistency = section["Consistency"].At(() => ReadConsistency.Parse(string.Join(',', levels)));
         }
 
-        mount.Placement.UnionWith(section.List("Placement"));
-        mount.Egress.UnionWith(section.List("Egress"));
+        mount.Placement.UnionWith(Items(section["Placement"]));
+        mount.Egress.UnionWith(Items(section["Egress"]));
     }
 
-    private static PartitionedStore StoreOf(IServiceProvider provider, IConfigurationSection source)
+    // An element of an array is not split, because a name may contain a comma.
+    private static string[] Items(SettingKey key) => key.Value is { Length: > 0 } text
+        ? SettingText.Items(text)
+        : [.. key.Children.Select(item => item.Text)];
+
+    private static PartitionedStore StoreOf(IServiceProvider provider, SettingKey source)
     {
-        string name = source["Store"] ?? "kv";
+        string name = source["Store"].Value ?? "kv";
         return provider.GetKeyedService<PartitionedStore>(name) ?? PartitionedStore.Of(
             provider.GetKeyedService<IKeyValueStore>(name) ?? throw new ArgumentException(
                 $"The store '{name}' is not registered. Call AddKeyValueStore or AddPartitionedStore on the builder of "
@@ -75,9 +81,9 @@ internal sealed class FederationConfiguration(IConfiguration root)
 
     private static bool IsCluster(string? type) => type?.ToUpperInvariant() is "CLUSTER" or "STANDBY";
 
-    private IFederatedSource Create(IServiceProvider provider, IConfigurationSection section)
+    private IFederatedSource Create(IServiceProvider provider, SettingKey section, SettingKey sources)
     {
-        if (Sources.TryGetValue(section.Key, out var own))
+        if (Sources.TryGetValue(section.Name, out var own))
         {
             section.Only(SourceKeys[1..]);
             return own(provider);
@@ -86,7 +92,7 @@ internal sealed class FederationConfiguration(IConfiguration root)
         string type = section.Required("Type");
         if (Types.TryGetValue(type, out var create))
         {
-            return create(provider, section);
+            return create(provider, configuration.GetSection($"Sources:{section.Name}"));
         }
 
         if (IsCluster(type))
@@ -103,20 +109,19 @@ internal sealed class FederationConfiguration(IConfiguration root)
         }
 
         return type.Equals("cache", StringComparison.OrdinalIgnoreCase)
-            ? Cache(provider, section)
+            ? Cache(provider, section, sources)
             : throw new ArgumentException(
                 $"The type '{type}' is unknown. Use {string.Join(", ", ["cluster", "standby", "cache", .. Types.Keys])}"
                 + ", or add it with AddSourceType.");
     }
 
-    private WatchCache Cache(IServiceProvider provider, IConfigurationSection section)
+    private static WatchCache Cache(IServiceProvider provider, SettingKey section, SettingKey sources)
     {
         section.Only([.. SourceKeys.Except(["Region"]), "Of", "Prefix", "MaxBytes"]);
-        IConfigurationSection cluster = root.GetSection($"Sources:{section.Required("Of")}");
-        long maxBytes = WatchCache.DefaultMaxBytes;
-        section.Set("MaxBytes", text => maxBytes = Quantities.Size(text));
-        return IsCluster(cluster["Type"])
-            ? WatchCache.ForPartitions(StoreOf(provider, cluster), section["Prefix"] ?? "", maxBytes)
-            : throw new ArgumentException($"'{cluster.Key}' is not a source of type cluster or standby.");
+        SettingKey cluster = sources[section.Required("Of")];
+        long maxBytes = section["MaxBytes"].Parse(Quantities.Size, WatchCache.DefaultMaxBytes);
+        return IsCluster(cluster["Type"].Value)
+            ? WatchCache.ForPartitions(StoreOf(provider, cluster), section["Prefix"].Value ?? "", maxBytes)
+            : throw new ArgumentException($"'{cluster.Name}' is not a source of type cluster or standby.");
     }
 }

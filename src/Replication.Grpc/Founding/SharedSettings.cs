@@ -1,4 +1,5 @@
 using System.Net;
+using System.Net.Sockets;
 using Replication.Hosting;
 using Replication.Storage.Identity;
 
@@ -8,6 +9,8 @@ namespace Replication.Grpc.Founding;
 /// </summary>
 internal static class SharedSettings
 {
+    private static IPAddress AllInterfaces => Socket.OSSupportsIPv6 ? IPAddress.IPv6Any : IPAddress.Any;
+
     /// <summary>Finds the member at the listen address, or else the one with this machine's host name.</summary>
     /// <returns>Null if this instance is not listed.</returns>
     /// <exception cref="ArgumentException">Several members match.</exception>
@@ -36,8 +39,16 @@ internal static class SharedSettings
         listen is { Port: > 0 } ? listen
         : members.Select(member => member.Address).DistinctBy(address => address.Port).ToArray()
             is [{ IsLoopback: false } common]
-            ? new(listen?.Address ?? NodeSettingKeys.AllInterfaces, common.Port)
+            ? new(listen?.Address ?? AllInterfaces, common.Port)
         : null;
+
+    /// <summary>Completes a listen address from the node's member address.</summary>
+    public static IPEndPoint ListenAddress(IPEndPoint? configured, Uri member) =>
+        configured is { Port: > 0 } ? configured : new(configured?.Address ?? InterfaceOf(member), member.Port);
+
+    // As in Kestrel, a host name means all interfaces: locally it may resolve to loopback, or not at all.
+    private static IPAddress InterfaceOf(Uri address) =>
+        IpOf(address.DnsSafeHost) ?? (address.IsLoopback ? IPAddress.Loopback : AllInterfaces);
 
     private static IPAddress? IpOf(string host) => IPAddress.TryParse(host, out IPAddress? ip) ? ip : null;
 

@@ -45,6 +45,8 @@ public sealed class KeyValueStoreOptions
     /// <summary>Gets or sets <see cref="LeaseTimers.Capacity"/>. Tests use a small one.</summary>
     internal int LeasesInMemory { get; set; } = LeaseTimers.DefaultCapacity;
 
+    internal KeyValueStoreOptions Copy() => (KeyValueStoreOptions)MemberwiseClone();
+
     /// <summary>Lists the invalid settings.</summary>
     internal IEnumerable<string> Problems(string path)
     {

@@ -14,6 +14,7 @@ public sealed class FolderLayerTests
         "StateMachines",
         "Encryption+Storage",
         "Parsing Transport",
+        "Settings",
         "Groups",
         "Revisions Indexing Cluster/Levels/Gates",
         "Api Geo Cluster/Placement+Cluster/Nodes",

@@ -5,6 +5,7 @@ using Microsoft.Extensions.Diagnostics.HealthChecks;
 using Microsoft.Extensions.Hosting;
 using Replication.Errors;
 using Replication.Grpc;
+using Replication.Grpc.Settings;
 using Replication.Kv;
 
 namespace Replication.AspNetCore.Tests.Standby;
@@ -93,10 +94,10 @@ public sealed class DeploymentTests : Regions
         {
             var standby = node.Host.Standby;
             standby.Clusters.Clear();
-            standby.Primary = $"{NodeSettingKeys.ClusterIdOf(East)}";
+            standby.Primary = $"{ClusterText.IdOf(East)}";
             foreach (string region in new[] { East, West })
             {
-                standby.Clusters[$"{NodeSettingKeys.ClusterIdOf(region)}"] =
+                standby.Clusters[$"{ClusterText.IdOf(region)}"] =
                     $"http://localhost:{AddressOf(region).Port}";
             }
         };

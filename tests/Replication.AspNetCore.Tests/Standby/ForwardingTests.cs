@@ -4,6 +4,7 @@ using Microsoft.Extensions.Caching.Distributed;
 using Replication.Access;
 using Replication.Errors;
 using Replication.Grpc;
+using Replication.Grpc.Settings;
 using Replication.Grpc.Tests.Security;
 using Replication.Hosting;
 using Replication.Kv;
@@ -183,13 +184,13 @@ public sealed class ForwardingTests : Regions
         Scheme = "https";
         OperatorOptions = region => new()
         {
-            ClusterId = NodeSettingKeys.ClusterIdOf(region),
+            ClusterId = ClusterText.IdOf(region),
             Certificate = authority.Issue(["spiffe://shop/root"]),
             Authorities = { authority.Certificate },
         };
         Options += options =>
         {
-            options.Transport.Certificate = authority.IssueNode(NodeSettingKeys.ClusterIdOf(options.ClusterName!), 1);
+            options.Transport.Certificate = authority.IssueNode(ClusterText.IdOf(options.ClusterName!), 1);
             options.Transport.Authorities.Add(authority.Certificate);
             options.Transport.Access.PolicyFile = policy;
         };
@@ -205,8 +206,8 @@ public sealed class ForwardingTests : Regions
             version: 1
             principals:
               root: [{certificate: "spiffe://shop/root"}]
-              east: [{certificate: "replication://{{NodeSettingKeys.ClusterIdOf(East)}}/node/*"}]
-              west: [{certificate: "replication://{{NodeSettingKeys.ClusterIdOf(West)}}/node/*"}]
+              east: [{certificate: "replication://{{ClusterText.IdOf(East)}}/node/*"}]
+              west: [{certificate: "replication://{{ClusterText.IdOf(West)}}/node/*"}]
             rules:
               - {principals: [root, east], stores: ["*"], allow: [read, write, admin]}
               - {principals: [west], stores: ["*"], allow: [{{rights}}]}

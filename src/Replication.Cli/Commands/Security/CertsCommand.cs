@@ -3,6 +3,7 @@ using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using Replication.Cli.Output;
 using Replication.Cli.Settings;
+using Replication.Grpc.Settings;
 using Replication.Parsing;
 using Replication.Primitives;
 using Replication.Storage.Files;
@@ -22,7 +23,8 @@ internal static class CertsCommand
     private static readonly Option<int?> Days = CommandLine.Number("--days", "days of validity (365)", 3650);
 
     private static readonly Option<Guid?> Cluster = CommandLine.Option<Guid?>(
-        "--cluster-id", "UUID", "the cluster's id or ClusterName (default: a new id)", text => ClusterText.IdOf(text));
+        "--cluster-id", "UUID", "the cluster's id or ClusterName (default: a new id)",
+        text => ClusterText.IdOf(ClusterText.NameOrId(text)));
 
     private static readonly Option<string[]> Hosts = CommandLine.Option<string[]>(
         "--hosts", "NAMES", "host names or IP addresses of the nodes besides loopback, comma-separated",

@@ -124,7 +124,8 @@ internal sealed class DevCluster(string path, Uri[] addresses, NodeSettings shar
             Network = { Listen = new IPEndPoint(IPAddress.Loopback, self.Address.Port) },
         };
         settings.Host.LeaseDuration = shared.Host.LeaseDuration;
-        StoreSettings.Copy(shared.Host, settings.Host);
+        settings.Host.StoreDefaults = shared.Host.StoreDefaults;
+        shared.Host.StoreOverrides.ToList().ForEach(settings.Host.StoreOverrides.Add);
         AccessSettings.Copy(shared.Network.Access, settings.Network.Access);
 
         // The stored addresses are those of the first run, which may have had another --port.

@@ -3,6 +3,7 @@ using Microsoft.Extensions.Logging;
 using Replication.Cli.Http;
 using Replication.Cli.Output;
 using Replication.Cli.Settings;
+using Replication.Grpc.Settings;
 using Replication.Parsing;
 
 namespace Replication.Cli.Commands;
@@ -21,8 +22,9 @@ internal static class DevCommand
         Option<string> directory = CommandLine.Option(
             "--data-directory", "PATH", "keep the data here (default: deleted on exit)", SettingText.Path);
         Command command = new("dev", "Run a local cluster until Ctrl+C.") { Nodes, Port, directory };
-        command.WithSettings(["Stores", "Logs", "LogLevel", "LeaseDuration", .. StoreSettings.All.Select(s => s.Name)]);
-        command.WithSettings(["Http", .. AccessSettings.Server.Select(s => s.Name)]);
+        command.WithSettings("Stores", "Logs", "LogLevel", "LeaseDuration");
+        command.WithSettings([.. NodeSettingTable<NodeSettings>.Stores.Select(s => s.Name)]);
+        command.WithSettings(["Http", .. NodeSettingTable<NodeSettings>.Access.Select(s => s.Name)]);
         command.WithSettings(["Etcd", "EtcdStore", "EtcdPasswords", "EtcdTokenLifetime"]);
         command.Options.Single(o => o.Name == "--stores").Aliases.Add("--store");
         return command.WithSettings("EncryptionKey").Runs(ExecuteAsync);

@@ -23,7 +23,7 @@ internal static class OwnIdentity
             host.NodeId = self?.NodeId ?? default;
             settings.Listen = self is null
                 ? SharedSettings.ListenAddress(settings.Members.Values, settings.Listen) ?? settings.Listen
-                : NodeSettingKeys.ListenAddress(settings.Listen, self.Address);
+                : SharedSettings.ListenAddress(settings.Listen, self.Address);
         }
 
         if ((settings.WaitForBootstrap || !host.NodeId.IsNone) && Directory.Exists(settings.DataDirectory))

@@ -1,6 +1,7 @@
-using System.Globalization;
 using Microsoft.Extensions.Configuration;
+using Replication.Parsing;
 using Replication.Raft.Quorums;
+using Replication.Settings;
 
 namespace Replication.Runtime;
 
@@ -10,54 +11,41 @@ internal static class CopyRuleSection
 {
     /// <summary>Reads a rule given as text or as an object; null if the section is absent or empty.</summary>
     /// <exception cref="InvalidOperationException">The section is not a valid rule.</exception>
-    public static CopyRule? Read(IConfigurationSection? section)
-    {
-        try
-        {
-            return section is null ? null
-                : !section.GetChildren().Any() ? (section.Value is { Length: > 0 } text ? CopyRule.Parse(text) : null)
-                : string.IsNullOrEmpty(section.Value) ? ReadObject(section)
-                : throw Invalid(section, "The rule is also given as an object. Use the same form in all sources.");
-        }
-        catch (Exception error) when (error is FormatException or ArgumentException)
-        {
-            throw Invalid(section!, error.Message);
-        }
-    }
+    public static CopyRule? Read(IConfigurationSection? section) =>
+        section is null ? null : Read(SettingKey.Of(section));
 
     /// <summary>Reads a rule for each child of a section.</summary>
     /// <exception cref="InvalidOperationException">A child is not a valid rule.</exception>
     public static void ReadAll(IConfigurationSection? section, IDictionary<string, CopyRule> rules)
     {
-        foreach (IConfigurationSection group in ChildrenOf(section, "Give a rule for each group name."))
+        const string Expected = "a rule for each group name";
+        foreach (SettingKey group in section is null ? [] : ChildrenOf(SettingKey.Of(section), Expected))
         {
-            rules[group.Key] = Read(group) ?? CopyRule.Majority;
+            rules[group.Name] = Read(group) ?? CopyRule.Majority;
         }
     }
 
-    private static CopyRule ReadObject(IConfigurationSection section)
+    /// <inheritdoc cref="Read(IConfigurationSection)"/>
+    public static CopyRule? Read(SettingKey key)
     {
-        string[] keys = [nameof(CopyRule.DataCopiesMin), nameof(CopyRule.RegionsMin), nameof(CopyRule.Regions)];
-        if (section.GetChildren().FirstOrDefault(child => !keys.Contains(child.Key, StringComparer.OrdinalIgnoreCase))
-            is { } unknown)
+        if (key.Children.Count == 0)
         {
-            throw Invalid(unknown, $"The keys of a rule are {string.Join(", ", keys)}.");
+            return string.IsNullOrEmpty(key.Value) ? null : key.At(() => CopyRule.Parse(key.Value));
         }
 
-        return new CopyRule(
-            ReadCount(section.GetSection(nameof(CopyRule.DataCopiesMin))),
-            ReadCount(section.GetSection(nameof(CopyRule.RegionsMin))),
-            ChildrenOf(section.GetSection(nameof(CopyRule.Regions)), "Give an array of region names.")
-                .Select(region => region.Value ?? throw Invalid(region, "Give a region name.")));
+        if (!string.IsNullOrEmpty(key.Value))
+        {
+            throw key.Invalid("the rule is also given as an object. Use the same form in all sources");
+        }
+
+        key.Only(nameof(CopyRule.DataCopiesMin), nameof(CopyRule.RegionsMin), nameof(CopyRule.Regions));
+        return key.At(() => new CopyRule(
+            key[nameof(CopyRule.DataCopiesMin)].Parse(Quantities.Count, 1),
+            key[nameof(CopyRule.RegionsMin)].Parse(Quantities.Count, 1),
+            ChildrenOf(key[nameof(CopyRule.Regions)], "an array of region names")
+                .Select(region => region.Value ?? throw region.Invalid("a region name is expected"))));
     }
 
-    private static int ReadCount(IConfigurationSection section) => !section.Exists() ? 1
-        : int.TryParse(section.Value, CultureInfo.InvariantCulture, out int count) ? count
-        : throw Invalid(section, "Give a whole number.");
-
-    private static IEnumerable<IConfigurationSection> ChildrenOf(IConfigurationSection? section, string advice) =>
-        section is { Value.Length: > 0 } ? throw Invalid(section, advice) : section?.GetChildren() ?? [];
-
-    private static InvalidOperationException Invalid(IConfigurationSection section, string advice) =>
-        new($"The setting '{section.Path}'{(section.Value is { } value ? $" = '{value}'" : "")} is invalid. {advice}");
+    private static IReadOnlyList<SettingKey> ChildrenOf(SettingKey key, string expected) =>
+        string.IsNullOrEmpty(key.Value) ? key.Children : throw key.Invalid($"{expected} is expected");
 }

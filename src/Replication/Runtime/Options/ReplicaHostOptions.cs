@@ -275,12 +275,18 @@ public sealed class ReplicaHostOptions
     public KeyValueLimits KeyValue { get; } = new();
 
     /// <summary>Gets the settings of the key-value stores that have no entry in <see cref="StoreOverrides"/>.</summary>
-    public KeyValueStoreOptions StoreDefaults { get; } = new();
+    public KeyValueStoreOptions StoreDefaults { get; internal set; } = new();
 
-    /// <summary>Gets the settings of single stores, by name. An entry replaces all of <see cref="StoreDefaults"/>,
-    /// except that revisions stay off if either disables them.</summary>
+    /// <summary>Gets the settings of single stores, by name. An entry replaces all of <see cref="StoreDefaults"/>.
+    /// </summary>
+    /// <remarks>An entry that <c>AddReplicationNode</c> or the tool reads from settings starts as a copy of the
+    /// defaults.</remarks>
     public IDictionary<string, KeyValueStoreOptions> StoreOverrides { get; } =
         new Dictionary<string, KeyValueStoreOptions>(StringComparer.Ordinal);
+
+    /// <summary>Gets a store's entry in <see cref="StoreOverrides"/>. A new one is a copy of the defaults.</summary>
+    internal KeyValueStoreOptions OverrideStore(string name) =>
+        StoreOverrides.TryGetValue(name, out var own) ? own : StoreOverrides[name] = StoreDefaults.Copy();
 
     /// <summary>Gets the settings of the key-value engines.</summary>
     public KeyValueEngineOptions Engine { get; } = new();

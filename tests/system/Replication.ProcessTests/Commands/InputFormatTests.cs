@@ -117,7 +117,7 @@ public sealed class InputFormatTests
         string[] pieces = [.. "0|1|99999999999999|,|.|-|e|=|:| |;|TiB|d|%|[|]|a:1|1=|http://|region=|\0|é".Split('|')];
         for (int i = 0; i < 10_000; i++)
         {
-            Setting setting = SettingTable.All[i % SettingTable.All.Count];
+            var setting = SettingTable.All[i % SettingTable.All.Count];
             string text = string.Concat(random.GetItems(pieces, random.Next(6)));
             Exception? error = Record.Exception(() => setting.Apply(new NodeSettings(), text));
             Assert.True(error is null or FormatException, $"{setting.Option} '{text}': {error}");

@@ -4,10 +4,13 @@ using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Options;
+using Replication.Backup;
 using Replication.Cli;
 using Replication.Cli.Settings;
 using Replication.Grpc;
 using Replication.Hosting;
+using Replication.Kv;
+using Replication.Storage.Engine;
 using Replication.Storage.Identity;
 
 namespace Replication.ProcessTests.Nodes;
@@ -90,6 +93,62 @@ public sealed class SharedSectionTests : IDisposable
         [ByTool(Shop + keys).Host, ByNode(Shop + keys).Host],
         host => Assert.Equal(Timeout.InfiniteTimeSpan, host.Standby.MaxLag));
 
+    [Theory]
+    [InlineData("'MaxLeases': 7, 'StoreOverrides': { 'a': { 'MaxWatchers': 5 } }")]
+    [InlineData("'MaxLeases': 7, 'StoreOverrides': 'a:max-watchers=5'")]
+    [InlineData("'MaxLeases': 7, 'Host': { 'StoreOverrides': { 'a': { 'MaxWatchers': 5 } } }")]
+    [InlineData("'Host': { 'StoreOverrides': { 'a': { 'MaxWatchers': 5 } }, 'StoreDefaults': { 'MaxLeases': 7 } }")]
+    [InlineData("'StoreOverrides': 'a:MaxLeases=7', 'Host': { 'StoreOverrides': { 'a': { 'MaxWatchers': 5 } } }")]
+    public void A_store_override_inherits_under_both_names(string keys) => Assert.All(
+        [ByTool(Shop + keys).Host.StoreOverrides["a"], ByNode(Shop + keys).Host.StoreOverrides["a"]],
+        store => Assert.Equal((7, 5), (store.MaxLeases, store.MaxWatchers)));
+
+    [Fact]
+    public void Both_take_a_name_as_the_cluster_id()
+    {
+        string keys = Shop.Replace("ClusterName", "ClusterId");
+        Assert.All([ByTool(keys).Host, ByNode(keys).Host], h => Assert.Equal(ByNode(Shop).Host.ClusterId, h.ClusterId));
+    }
+
+    [Fact]
+    public void Every_option_has_a_row_whose_path_is_that_of_its_property()
+    {
+        string[] paths =
+        [
+            .. Of<ReplicaHostOptions>("Host"), .. Of<KeyValueLimits>("Host:KeyValue"),
+            .. Of<KeyValueStoreOptions>("Host:StoreDefaults"), .. Of<KeyValueEngineOptions>("Host:Engine"),
+            .. Of<BackupScheduleOptions>("Host:Backup"), .. Of<StandbyOptions>("Host:Standby"),
+            .. Of<GrpcTransportOptions>("Transport"), .. Of<AccessOptions>("Transport:Access"),
+            .. Of<CertificateFiles>("Transport:CertificateFiles"),
+        ];
+
+        Assert.Equal(
+            ["Host:KeyWrapper", "Transport:Certificate", "Transport:CertificateFiles"],
+            paths.Except(SettingTable.Keys.Select(row => row.Path)).Order());
+        Assert.Equal(
+            ["Certificate", "CertificateFiles", "TokenProvider"],
+            Of<ReplicationClientOptions>("").Select(path => path[1..])
+                .Except(ClientSettings.All.Select(row => row.Path)).Order());
+
+        static IEnumerable<string> Of<T>(string prefix) => typeof(T).GetProperties()
+            .Where(p => p.SetMethod is { IsPublic: true } && p.PropertyType != typeof(IConfigurationSection))
+            .Select(p => $"{prefix}:{p.Name}");
+    }
+
+    [Fact]
+    public void A_message_names_the_key_or_variable_that_gave_a_setting()
+    {
+        string file = Write("'Host': { 'WriteTimeout': '1ms' }, 'ReadTimeout': '1ms'");
+        var parsed = SettingTests.Parse("--config", file, "--read-timeout", "2ms");
+        SettingSources.Read(parsed, new Hashtable { ["REPLICATION__SEED"] = "1" }, _directory.Path);
+
+        string message = Tool.Explain(new ArgumentException("WriteTimeout, ReadTimeout, --seed, 'a --seed'")).Message;
+
+        Assert.Equal(
+            $"{file}: Replication:Host:WriteTimeout, --read-timeout (ReadTimeout), REPLICATION__SEED, 'a --seed'",
+            FlagNames.ToOrigins(message, SettingSources.OriginsOf(parsed)));
+    }
+
     [Fact]
     public void An_empty_certificate_does_not_turn_on_tls() =>
         Assert.Null(ByNode(Shop + "'Certificate': ''").Transport.CertificateFiles);
@@ -127,6 +186,19 @@ public sealed class SharedSectionTests : IDisposable
     [InlineData("'StandbyExclude': 'a', 'Host': { 'Standby': { 'Exclude': 'b' } }", "are the same setting")]
     [InlineData("'DataDirectroy': 'a'", "did you mean DataDirectory?")]
     [InlineData("'CommitRule': ''", "Replication:CommitRule")]
+    [InlineData("'Host': { 'CommitRule': '' }", "Replication:Host:CommitRule")]
+    [InlineData("'Host': { 'GroupCommitRules': { 'a': '' } }", "Replication:Host:GroupCommitRules:a")]
+    [InlineData("'Host': { 'WriteTimout': '1s' }", "did you mean WriteTimeout?")]
+    [InlineData("'Host': { 'StoreOverrides': { 'a': { 'MaxLeses': 1 } } }", "did you mean MaxLeases?")]
+    [InlineData("'Host': { 'CommitRule': { 'Copies': 2 } }", "The keys here are DataCopiesMin, RegionsMin")]
+    [InlineData("'Host': 'a'", "an object is expected")]
+    [InlineData("'Listen': '127.0.0.1:1', 'Transport': { 'Listen': '127.0.0.1:2' }", "are the same setting")]
+    [InlineData("'Peer': '2=a:1', 'Transport': { 'PeerAddresses': { '2': 'b:1' } }", "are the same setting")]
+    [InlineData("'Member': '1=localhost:7002'", "are the same setting")]
+    [InlineData("'Peer': '2=http://user@a:1'", "an address such as")]
+    [InlineData(
+        "'StoreOverrides': 'a:max-leases=1', 'Host': { 'StoreOverrides': { 'a': { 'MaxLeases': 2 } } }",
+        "are the same setting")]
     public void Both_reject_a_mistake(string keys, string message)
     {
         Assert.Contains(message, Assert.Throws<NodeException>(() => ByTool(Shop + keys)).Message);
