@@ -1,7 +1,6 @@
 using Microsoft.Extensions.Caching.Distributed;
 using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
-using Microsoft.Extensions.DependencyInjection.Extensions;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
@@ -35,14 +34,14 @@ public static class ReplicationServiceCollectionExtensions
     {
         ArgumentNullException.ThrowIfNull(services);
         ArgumentNullException.ThrowIfNull(configuration);
-        NamedServices.RequireFirst<ReplicationNode>(services, nameof(AddReplicationNode));
-        NamedServices.RequireFirst<ReplicaHostAccess>(services, nameof(ReplicationServices.AddReplication));
+        ReplicationBuilder host = ReplicationServices.AddHost(
+            services, nameof(AddReplicationNode), provider => OptionsOf(provider).Host,
+            provider => ActivatorUtilities.CreateInstance<NodeLifetime>(provider));
         services.AddOptions<ReplicationNodeOptions>()
             .Configure(options => new NodeConfiguration(options).Read(configuration))
             .Configure(options => configure?.Invoke(options))
             .PostConfigure<IHostEnvironment>((options, environment) =>
                 NodeDefaults.Apply(options, environment, (configuration as IConfigurationSection)?.Path));
-        services.TryAddSingleton(TimeProvider.System);
         services.AddSingleton(provider => new ReplicationNode(
             OptionsOf(provider).Host, provider.GetService<ILoggerFactory>()));
         services.AddSingleton(provider => provider.GetRequiredService<ReplicationNode>().Host);
@@ -53,7 +52,6 @@ public static class ReplicationServiceCollectionExtensions
         services.AddSingleton<StoreLister>(
             provider => token => provider.GetRequiredService<ReplicationNode>().Host.ListStoresAsync(token));
         services.AddSingleton<IWorkTurns, NodeTurns>();
-        services.AddSingleton<NodeLifetime>().AddHostedService(provider => provider.GetRequiredService<NodeLifetime>());
         services.AddHealthChecks()
             .AddTypeActivatedCheck<NodeHealthCheck>("replication-live", null, tags: ["live"], args: false)
             .AddTypeActivatedCheck<NodeHealthCheck>(NodeHealthCheck.ReadyName, null, tags: ["ready"], args: true);
@@ -66,7 +64,7 @@ public static class ReplicationServiceCollectionExtensions
                 PrimaryHealthCheck.AddTo(checks);
             }
         });
-        return new ReplicationNodeBuilder(new ReplicationBuilder(services)
+        return new ReplicationNodeBuilder(host
             .UseStorage(
                 provider => OptionsOf(provider).IsInMemory
                     ? new InMemoryFileSystem()
@@ -74,8 +72,8 @@ public static class ReplicationServiceCollectionExtensions
                 provider => OptionsOf(provider).IsInMemory
                     ? new SegmentRecordLogFactory()
                     : new FasterRecordLogFactory())
-            .UseTransport((provider, directory) => new GrpcTransport(
-                OptionsOf(provider).Transport, directory, provider.GetService<ILoggerFactory>(), TimeProvider.System)));
+            .UseGrpcTransport((provider, directory) =>
+                new(OptionsOf(provider).Transport, directory, provider.GetService<ILoggerFactory>())));
     }
 
     /// <summary>Adds a <see cref="KeyValueCache"/> as the application's <see cref="IDistributedCache"/>.</summary>

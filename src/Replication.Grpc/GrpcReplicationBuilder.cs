@@ -1,12 +1,13 @@
 using Microsoft.Extensions.DependencyInjection;
-using Microsoft.Extensions.Hosting;
+using Microsoft.Extensions.DependencyInjection.Extensions;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
 using Replication.Hosting;
+using Replication.Storage.Identity;
 
 namespace Replication.Grpc;
 
-/// <summary>The gRPC network for a host that is made from services.</summary>
+/// <summary>Chooses gRPC as the transport of <c>AddReplication</c>.</summary>
 public static class GrpcReplicationBuilder
 {
     /// <summary>Connects the node to its peers over gRPC, and serves its stores to clients once it has
@@ -19,35 +20,20 @@ public static class GrpcReplicationBuilder
         this ReplicationBuilder builder, Action<GrpcTransportOptions>? configure = null)
     {
         ArgumentNullException.ThrowIfNull(builder);
-        GrpcTransport? transport = null;
-        builder.UseTransport((services, directory) =>
+        return builder.UseGrpcTransport((services, directory) =>
         {
             GrpcTransportOptions options =
                 services.GetRequiredService<IOptionsFactory<GrpcTransportOptions>>().Create(Options.DefaultName);
             configure?.Invoke(options);
-            transport = new GrpcTransport(
-                options,
-                directory,
-                services.GetService<ILoggerFactory>(),
-                TimeProvider.System);
-            return transport;
+            return new(options, directory, services.GetService<ILoggerFactory>());
         });
-
-        // Hosted services start in the order added: the host runs by now.
-        builder.Services.AddSingleton<IHostedService>(services => new ServingOnceStarted(
-            () => transport!.Serve(services.GetRequiredService<ReplicaHostAccess>().Host)));
-        return builder;
     }
 
-    /// <summary>Begins to serve clients when the host has started; the host itself closes the transport.</summary>
-    private sealed class ServingOnceStarted(Action serve) : IHostedService
+    internal static ReplicationBuilder UseGrpcTransport(
+        this ReplicationBuilder builder, Func<IServiceProvider, DataDirectory, GrpcTransport> create)
     {
-        public Task StartAsync(CancellationToken cancellationToken)
-        {
-            serve();
-            return Task.CompletedTask;
-        }
-
-        public Task StopAsync(CancellationToken cancellationToken) => Task.CompletedTask;
+        builder.Services.Replace(ServiceDescriptor.Singleton(
+            new TransportRegistration(create, (transport, host) => ((GrpcTransport)transport).Serve(host))));
+        return builder;
     }
 }

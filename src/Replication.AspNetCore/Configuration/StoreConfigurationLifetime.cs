@@ -1,6 +1,7 @@
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
+using Replication.Hosting;
 using Replication.Lifetime;
 using Replication.Standby;
 using Replication.Stores;
@@ -41,7 +42,8 @@ internal sealed class StoreConfigurationLifetime(StoreConfigurationSource source
 
             // The checks create declared partitions, which may hold the settings.
             services.GetService<StartCheckService>()?.Begin();
-            await services.GetRequiredService<NodeLifetime>().StartingAsync(cancellationToken).ConfigureAwait(false);
+            await services.GetRequiredService<ReplicaHostLifetime>().StartingAsync(cancellationToken)
+                .ConfigureAwait(false);
         }
 
         source.Connect(

@@ -11,36 +11,36 @@ using Replication.Hosting;
 using Replication.Storage.Files;
 using Replication.Storage.Identity;
 using Replication.Storage.Migration;
+using Replication.Transport;
 
 namespace Replication.Lifetime;
 
-/// <summary>Starts the node before the other hosted services and stops it after them. A node that must wait for a
-/// bootstrap does so in the background, so that the application can answer health probes.</summary>
+/// <summary>Adds founding, conversion and fault handling to a host's lifetime. A node that must wait for a bootstrap
+/// does so in the background, so that the application can answer health probes.</summary>
 internal sealed class NodeLifetime(
     IServiceProvider services, ReplicationNode node, IOptions<ReplicationNodeOptions> options,
     IHostApplicationLifetime application, ILoggerFactory loggers)
-    : IHostedLifecycleService, IAsyncDisposable
+    : ReplicaHostLifetime(services)
 {
     private readonly ReplicationNodeOptions _options = options.Value;
     private readonly ILogger _logger = loggers.CreateLogger("Replication.Node");
     private readonly CancellationTokenSource _stopping = new();
-    private readonly Lock _gate = new();
     private Task _waiting = Task.CompletedTask;
-    private Task? _started;
-    private Task? _stopped;
-    private ReplicaHost? _host;
 
-    // Settings in a store make the first call, before the host does.
-    public Task StartingAsync(CancellationToken cancellationToken) => _started ??= StartNodeAsync(cancellationToken);
+    public override Task StoppingAsync(CancellationToken cancellationToken)
+    {
+        node.BeginStop();
+        return Task.CompletedTask;
+    }
 
-    private async Task StartNodeAsync(CancellationToken cancellationToken)
+    protected override async Task StartNodeAsync(CancellationToken cancellationToken)
     {
         _options.IgnoredKeys.ForEach(_logger.ToolSettingIgnored);
         try
         {
             if (OpenDirectory() is not { } founding)
             {
-                bool converts = DirectoryConversion.ListPending(services.GetRequiredService<IFileSystem>()).Any();
+                bool converts = DirectoryConversion.ListPending(Services.GetRequiredService<IFileSystem>()).Any();
                 await (converts ? StartWithConversionAsync() : StartHostAsync(cancellationToken)).ConfigureAwait(false);
                 return;
             }
@@ -55,31 +55,29 @@ internal sealed class NodeLifetime(
         }
     }
 
-    public Task StartAsync(CancellationToken cancellationToken) => Task.CompletedTask;
-
-    public Task StartedAsync(CancellationToken cancellationToken) => Task.CompletedTask;
-
-    public Task StoppingAsync(CancellationToken cancellationToken)
+    protected override void OnStarted(ReplicaHost host, ITransport transport)
     {
-        node.BeginStop();
-        return Task.CompletedTask;
+        base.OnStarted(host, transport);
+        node.SetStarted(host, (GrpcTransport)transport);
+
+        // Stopping the application runs its callbacks, which must not block the thread that found the fault.
+        host.Faulted.Register(() => ThreadPool.QueueUserWorkItem(_ => Fail(host.Fault!)));
     }
 
-    public Task StopAsync(CancellationToken cancellationToken) => Task.CompletedTask;
-
-    public Task StoppedAsync(CancellationToken cancellationToken) => DisposeAsync().AsTask();
-
-    public ValueTask DisposeAsync()
+    protected override async Task CloseAsync()
     {
-        lock (_gate)
-        {
-            return new ValueTask(_stopped ??= Task.Run(CloseAsync));
-        }
+        node.BeginStop();
+        await _stopping.CancelAsync().ConfigureAwait(false);
+        await _waiting.ConfigureAwait(false);
+        _stopping.Dispose();
+        await node.Producers.StopAsync().ConfigureAwait(false);
+        node.Route?.Dispose();
+        await base.CloseAsync().ConfigureAwait(false);
     }
 
     private FoundingDirectory? OpenDirectory()
     {
-        IFileSystem files = services.GetRequiredService<IFileSystem>();
+        IFileSystem files = Services.GetRequiredService<IFileSystem>();
         _options.Host.NodeId = FoundingDirectory.NodeIdOf(files, _options.Host.NodeId);
         NodeIdentity identity = new(_options.Host.ClusterId, _options.Host.NodeId, Guid.NewGuid());
         if (_options.IsStandalone)
@@ -169,18 +167,6 @@ internal sealed class NodeLifetime(
         }
     }
 
-    private async Task StartHostAsync(CancellationToken cancellationToken)
-    {
-        ReplicaHostDefinition definition = ReplicationServices.Define(services, _options.Host);
-        GrpcTransport transport = (GrpcTransport)definition.Transport;
-        _host = await ReplicaHost.StartAsync(definition, cancellationToken).ConfigureAwait(false);
-        node.SetStarted(_host, transport);
-        transport.Serve(_host);
-
-        // Stopping the application runs its callbacks, which must not block the thread that found the fault.
-        _host.Faulted.Register(() => ThreadPool.QueueUserWorkItem(_ => Fail(_host.Fault!)));
-    }
-
     private void Fail(Exception error)
     {
         node.SetFailed(error);
@@ -189,20 +175,6 @@ internal sealed class NodeLifetime(
         {
             Environment.ExitCode = 1;
             application.StopApplication();
-        }
-    }
-
-    private async Task CloseAsync()
-    {
-        node.BeginStop();
-        await _stopping.CancelAsync().ConfigureAwait(false);
-        await _waiting.ConfigureAwait(false);
-        _stopping.Dispose();
-        await node.Producers.StopAsync().ConfigureAwait(false);
-        node.Route?.Dispose();
-        if (_host is not null)
-        {
-            await _host.DisposeAsync().ConfigureAwait(false);
         }
     }
 }

@@ -9,8 +9,7 @@ using Replication.Transport;
 
 namespace Replication.Hosting;
 
-/// <summary>Says what the host of a service collection consists of. Add members add a group, Use members replace a
-/// part.</summary>
+/// <summary>Adds groups to the node of <c>AddReplication</c>, and chooses its storage and transport.</summary>
 public sealed class ReplicationBuilder
 {
     internal ReplicationBuilder(IServiceCollection services)
@@ -123,5 +122,6 @@ public sealed class ReplicationBuilder
 /// <summary>A group to be defined.</summary>
 internal sealed record GroupRegistration(string Name, Action<ReplicaHostDefinition, IServiceProvider> Define);
 
-/// <summary>How the network is made.</summary>
-internal sealed record TransportRegistration(Func<IServiceProvider, DataDirectory, ITransport> Create);
+/// <summary>Creates the transport, and lets it serve clients once the host has started.</summary>
+internal sealed record TransportRegistration(
+    Func<IServiceProvider, DataDirectory, ITransport> Create, Action<ITransport, ReplicaHost>? Serve = null);

@@ -60,6 +60,22 @@ public sealed class RegistrationTests
     }
 
     [Fact]
+    public async Task The_host_runs_while_a_hosted_service_that_was_added_before_it_starts_and_stops()
+    {
+        HostApplicationBuilder builder = NewBuilder();
+        builder.Services.AddHostedService<Writer>();
+        builder.Services.AddReplication(Configure).UseInMemory(new InMemoryNetwork(), OptionsTests.NewDisk());
+        builder.Services.AddReplication(_ => { }).AddKeyValueStore("orders");
+        using IHost application = builder.Build();
+
+        await application.StartAsync();
+        await application.StopAsync();
+
+        Assert.Equal(2, application.Services.GetServices<IHostedService>().OfType<Writer>().Single().Writes);
+        Assert.True(application.Services.GetRequiredService<ReplicaHostAccess>().Host.IsStopping);
+    }
+
+    [Fact]
     public async Task A_wrong_setting_stops_the_application_from_starting()
     {
         HostApplicationBuilder builder = NewBuilder();
@@ -120,6 +136,19 @@ public sealed class RegistrationTests
                 measured.Add(instrument.Name);
             }
         }
+    }
+
+    private sealed class Writer(ReplicaHostAccess access) : IHostedService
+    {
+        public int Writes { get; private set; }
+
+        public async Task StartAsync(CancellationToken cancellationToken)
+        {
+            await access.Host.KeyValueStore("orders").PutAsync(Bytes("k"), Bytes("v"));
+            Writes++;
+        }
+
+        public Task StopAsync(CancellationToken cancellationToken) => StartAsync(cancellationToken);
     }
 
     private sealed class CountingEngines : IKeyValueEngineFactory

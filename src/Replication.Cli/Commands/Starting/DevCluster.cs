@@ -92,7 +92,8 @@ internal sealed class DevCluster(string path, Uri[] addresses, NodeSettings shar
                 file.Sync();
                 foreach (NodeId node in _members.Select(member => member.NodeId))
                 {
-                    DataDirectory.Initialize(FilesOf(node), ClusterId, node, _members, Guid.NewGuid());
+                    DataDirectory.Initialize(
+                        new PhysicalFileSystem(PathOf(node)), ClusterId, node, _members, Guid.NewGuid());
                 }
             }
             else if (root.GetFiles(IdFile) is [var saved] && BoundedInput.ReadText(saved.FullName) is var text
@@ -136,36 +137,25 @@ internal sealed class DevCluster(string path, Uri[] addresses, NodeSettings shar
         }
 
         settings.Network.PeerAddresses.Remove(self.NodeId);
-        DataDirectory directory = DataDirectory.Open(FilesOf(self.NodeId), ClusterId, self.NodeId);
-        GrpcTransport transport;
         try
         {
-            transport = new(settings.Network, directory, loggers);
-        }
-        catch
-        {
-            directory.Dispose();
-            throw;
-        }
-
-        try
-        {
-            _hosts.Add(await RunCommand.StartHostAsync(settings, directory, transport, loggers, stop));
+            (ReplicaHost host, GrpcTransport transport) = await RunCommand.StartHostAsync(
+                settings, PathOf(self.NodeId), loggers, directory => new(settings.Network, directory, loggers), stop);
+            _hosts.Add(host);
+            NodeStarted?.Invoke(host, transport);
         }
         catch (NodeException e) when (e.Code == ExitCode.BadAddress)
         {
             throw new NodeException(e.Code, $"{e.Message} Choose other ports with --port.", e);
         }
 
-        transport.Serve(_hosts[^1]);
-        NodeStarted?.Invoke(_hosts[^1], transport);
         if (await shared.Etcd.StartAsync(_hosts[^1], shared.Stores, portOffset: _hosts.Count - 1) is { } etcd)
         {
             EtcdServers.Add(etcd);
         }
     }
 
-    private PhysicalFileSystem FilesOf(NodeId node) => new(Path.Combine(Root, $"node{node}"));
+    private string PathOf(NodeId node) => Path.Combine(Root, $"node{node}");
 
     private void ThrowIfFaulted()
     {

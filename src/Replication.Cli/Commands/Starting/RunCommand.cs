@@ -1,4 +1,5 @@
 using System.Net;
+using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Console;
 using Replication.Cli.Http;
@@ -8,7 +9,6 @@ using Replication.Etcd;
 using Replication.Faster;
 using Replication.Grpc;
 using Replication.Hosting;
-using Replication.Storage.Files;
 using Replication.Storage.Identity;
 
 namespace Replication.Cli.Commands;
@@ -105,24 +105,14 @@ internal static partial class RunCommand
                 + "--wait-for-bootstrap true and --listen, then run 'replication node add' or 'node replace'.");
         }
 
-        DataDirectory directory =
-            DataDirectory.Open(new PhysicalFileSystem(path), settings.Host.ClusterId, settings.Host.NodeId);
-        GrpcTransport transport;
-        try
+        settings.Host.DirectLogWrites = settings.DirectLogWrites ?? (settings.Hosted.Count == 1);
+        (ReplicaHost host, GrpcTransport transport) = await StartHostAsync(settings, path, loggers, directory =>
         {
             settings.Network.Listen = settings.Listen ?? ListenAddress.Of(directory, settings.Host.NodeId);
-            transport = Tls.Create(() => new GrpcTransport(settings.Network, directory, loggers));
-            reload.Reload = transport.ReloadAsync;
-        }
-        catch
-        {
-            directory.Dispose();
-            throw;
-        }
-
-        settings.Host.DirectLogWrites = settings.DirectLogWrites ?? (settings.Hosted.Count == 1);
-        ReplicaHost host = await StartHostAsync(settings, directory, transport, loggers, stop);
-        transport.Serve(host);
+            GrpcTransport created = Tls.Create(() => new GrpcTransport(settings.Network, directory, loggers));
+            reload.Reload = created.ReloadAsync;
+            return created;
+        }, stop);
         operations.Attach(host, transport);
         EtcdServer? etcd = await settings.Etcd.StartAsync(host, settings.Stores);
         ReportLine.Ready(settings.Host.NodeId.Value, transport.Address!);
@@ -130,33 +120,24 @@ internal static partial class RunCommand
         return (host, etcd);
     }
 
-    public static async Task<ReplicaHost> StartHostAsync(
-        NodeSettings settings, DataDirectory directory, GrpcTransport transport, ILoggerFactory loggers,
-            CancellationToken stop)
+    /// <summary>Starts a node as an application does. The caller disposes the host, which owns the other parts.
+    /// </summary>
+    public static async Task<(ReplicaHost, GrpcTransport)> StartHostAsync(
+        NodeSettings settings, string path, ILoggerFactory loggers, Func<DataDirectory, GrpcTransport> connect,
+        CancellationToken stop)
     {
-        ReplicaHostDefinition definition = new()
-        {
-            Options = settings.Host,
-            Directory = directory,
-            Records = new FasterRecordLogFactory(),
-            Transport = transport,
-            LoggerFactory = loggers,
-        };
-        foreach (string store in settings.Stores)
-        {
-            definition.KeyValueStores.Add(store);
-        }
-
-        foreach (string log in settings.Logs)
-        {
-            definition.ReplicatedLogs.Add(log);
-        }
-
+        GrpcTransport? transport = null;
+        ReplicationBuilder node = ReplicationServices
+            .AddHost(new ServiceCollection().AddSingleton(loggers), Tool.Name, _ => settings.Host)
+            .UseFaster(path).UseGrpcTransport((_, directory) => transport = connect(directory));
+        settings.Stores.ToList().ForEach(store => node.AddKeyValueStore(store));
+        settings.Logs.ToList().ForEach(log => node.AddReplicatedLog(log));
         try
         {
-            return await ReplicaHost.StartAsync(definition, stop);
+            ServiceProvider services = node.Services.BuildServiceProvider();
+            return (await ReplicationServices.StartHostAsync(services, started: null, stop), transport!);
         }
-        catch (IOException e)
+        catch (IOException e) when (transport is not null)
         {
             IPEndPoint listen = settings.Network.Listen;
             throw new NodeException(ExitCode.BadAddress, $"Cannot listen on {listen}: {e.Message}", e);
