@@ -7,6 +7,8 @@ internal abstract class ReadOnlyStore(string name) : IKeyValueStore
 {
     public string Name => name;
 
+    HandleTraits IKeyValueStore.Traits => default;
+
     public abstract ValueTask<KeyValueReadResult> GetAsync(
         ReadOnlyMemory<byte> key, ReadConsistency consistency, CancellationToken cancellationToken);
 
