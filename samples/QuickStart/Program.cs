@@ -2,6 +2,7 @@ using System.CommandLine;
 using Grpc.Core;
 using KvProcesses.Processes;
 using QuickStart;
+using Replication;
 using Replication.Errors;
 using Replication.TestSupport;
 using Replication.Tooling;

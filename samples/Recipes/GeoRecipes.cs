@@ -1,3 +1,4 @@
+using Replication;
 using Replication.Geo;
 using Replication.Grpc;
 

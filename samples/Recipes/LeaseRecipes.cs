@@ -28,7 +28,7 @@ public static class LeaseRecipes
             {
                 // Campaign again, unless the application is stopping.
             }
-            catch (Replication.Errors.ReplicationException error)
+            catch (ReplicationException error)
             {
                 // An outage can fail a call before the leadership is lost.
                 await Console.Error.WriteLineAsync(error.Message, stop);

@@ -4,6 +4,7 @@ using Replication.Backup;
 using Replication.Backup.Creating;
 using Replication.Errors;
 using Replication.Geo;
+using Replication.Grpc;
 using Replication.Grpc.Founding;
 using Replication.Grpc.Remote;
 using Replication.Grpc.Surveys;
@@ -14,7 +15,7 @@ using Replication.Log.Producing.Shell;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
 
-namespace Replication.Grpc;
+namespace Replication;
 
 /// <summary>A client for a cluster, in a program that hosts no node. Thread-safe, so share one instance.</summary>
 /// <remarks>From its first call until it is disposed, it checks the nodes that it uses once a second. A call that an
@@ -257,7 +258,7 @@ public sealed class ReplicationClient : IDisposable
     /// <param name="options">What to back up; by default all groups, in full.</param>
     /// <param name="cancellationToken">Cancels the backup and removes its files.</param>
     /// <returns>The backup. It includes every write acknowledged before the call.</returns>
-    /// <exception cref="Errors.ReplicationException">No backup was made; see <see cref="BackupException"/>.</exception>
+    /// <exception cref="ReplicationException">No backup was made; see <see cref="BackupException"/>.</exception>
     public Task<BackupInfo> BackupAsync(
         IBackupStorage storage, BackupOptions? options = null, CancellationToken cancellationToken = default) =>
         BackupWriter.CreateAsync(
@@ -279,7 +280,7 @@ public sealed class ReplicationClient : IDisposable
     internal ClusterSurvey CreateSurvey() => new(
         [
             .. _endpoints.All.Where(endpoint => endpoint.IsConfigured).Select(
-                endpoint => new Api.V1.MemberReport { Address = endpoint.Address.GetLeftPart(UriPartial.Authority) }),
+                endpoint => new Grpc.Api.V1.MemberReport { Address = endpoint.Address.GetLeftPart(UriPartial.Authority) }),
         ],
         node => _endpoints.Learn(node.Address)?.NextConnection(isPipelined: false).Channel,
         _time);

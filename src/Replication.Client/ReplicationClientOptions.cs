@@ -6,7 +6,7 @@ using Replication.Grpc;
 
 namespace Replication;
 
-/// <summary>The settings of a <see cref="Grpc.ReplicationClient"/>, which validates and copies them.</summary>
+/// <summary>The settings of a <see cref="ReplicationClient"/>, which validates and copies them.</summary>
 public sealed class ReplicationClientOptions
 {
     /// <summary>

@@ -33,7 +33,7 @@ public interface IFederatedSource : IKeyValueReader
 
     /// <summary>Looks for what would make reads fail or slow, such as a wrong key type or a missing index.</summary>
     /// <returns>Each problem with its remedy, for operators. By default, none.</returns>
-    /// <exception cref="Errors.ReplicationException">The database or the table cannot be read.</exception>
+    /// <exception cref="ReplicationException">The database or the table cannot be read.</exception>
     ValueTask<IReadOnlyList<string>> CheckAsync(CancellationToken cancellationToken = default) =>
         ValueTask.FromResult<IReadOnlyList<string>>([]);
 

@@ -6,7 +6,7 @@ namespace Replication.Grpc;
 /// <summary>The keyspace that a <see cref="GatewayServer"/> serves. Implementations must be thread-safe.</summary>
 /// <remarks>The server authenticates callers; the reader must hide and mask keys for
 /// <see cref="GatewayRead.Principal"/>. Callers see the message of an <see cref="ArgumentException"/>,
-/// <see cref="NotSupportedException"/> or <see cref="Errors.ReplicationException"/>.</remarks>
+/// <see cref="NotSupportedException"/> or <see cref="ReplicationException"/>.</remarks>
 internal interface IGatewayReader
 {
     /// <summary>Reads a key.</summary>

@@ -114,7 +114,7 @@ public sealed class JsonCollectionFailoverTests : Applications
             .Where((_, index) => index == 0).GetAsyncEnumerator();
         Assert.True(await plain.MoveNextAsync());
         await StopAsync(nodes[1], nodes[2]);
-        await Assert.ThrowsAnyAsync<Errors.ReplicationException>(() => plain.MoveNextAsync().AsTask());
+        await Assert.ThrowsAnyAsync<ReplicationException>(() => plain.MoveNextAsync().AsTask());
         await ReadyAsync(await StartAsync(2), nodes[0]);
         using ReplicationClient client = Client(1);
         await client.KeyValueStore("orders").PutJsonAsync("n/a", 1);

@@ -297,7 +297,7 @@ public sealed class OutboxTests : Applications
             ValueFormats.Decode(OutboxRows.PutsOf("orders", "a/b", [row])[0].Key));
         Assert.Equal("9:a:b", new OutboxOrigin("a:b", 9).AddTo(record).Headers!["replication-outbox"]);
         row[Array.IndexOf(row, (byte)'1')]++;
-        Assert.Throws<Errors.ReplicationException>(() => OutboxRows.TryDecode(new() { Value = row }));
+        Assert.Throws<ReplicationException>(() => OutboxRows.TryDecode(new() { Value = row }));
     }
 
     [Fact]

@@ -20,7 +20,7 @@ public sealed class SessionMiddlewareTests(SharedCluster.Nodes cluster) : Applic
     public async Task A_user_reads_own_writes_on_every_node_and_a_lagging_node_refuses()
     {
         await using WebApplication one = await ServeAsync(1), two = await ServeAsync(2), three = await ServeAsync(3);
-        using Grpc.ReplicationClient client = Client(1);
+        using ReplicationClient client = Client(1);
         await client.BootstrapAsync();
         await ReadyAsync(one, two, three);
         WebApplication[] apps = [one, two, three];

@@ -80,7 +80,7 @@ public sealed class StoreConfigurationTests(SharedCluster.Nodes cluster) : Appli
     public async Task An_unreadable_store_fails_the_load_unless_it_is_optional()
     {
         await cluster.ResetAsync(true);
-        using Grpc.ReplicationClient client = new(new() { Endpoints = { cluster.Endpoint } });
+        using ReplicationClient client = new(new() { Endpoints = { cluster.Endpoint } });
         IKeyValueStore store = client.KeyValueStore("misspelled");
         using ConfigurationManager configuration = new();
 

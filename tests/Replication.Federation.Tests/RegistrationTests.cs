@@ -161,7 +161,7 @@ public sealed class RegistrationTests : IAsyncLifetime
         Exception error =
             await Assert.ThrowsAsync<FederatedReadException>(() => reader.AsCollection<Product>("m/").GetAsync("a"));
         Assert.Contains("may exist", error.Message);
-        error = await Assert.ThrowsAsync<Errors.ReplicationException>(() => reader.AsReader().GetStringAsync("m/a"));
+        error = await Assert.ThrowsAsync<ReplicationException>(() => reader.AsReader().GetStringAsync("m/a"));
         Assert.Contains("may exist", error.Message);
     }
 

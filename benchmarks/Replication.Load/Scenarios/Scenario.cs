@@ -71,7 +71,7 @@ internal static class Scenario
             return 0;
         }
         catch (Exception e) when (e is NodeStartException or InvalidOperationException or TimeoutException
-            or Win32Exception or OperationCanceledException or Errors.ReplicationException)
+            or Win32Exception or OperationCanceledException or ReplicationException)
         {
             await Console.Error.WriteLineAsync($"A system could not be run: {e.Message}");
             return 3;

@@ -57,7 +57,7 @@ internal sealed class Region : IAsyncDisposable
         {
             return (await store.TryPutAsync(Key, Value, cancellationToken: limit)).Outcome == WriteOutcome.Committed;
         }
-        catch (Errors.ReplicationException)
+        catch (ReplicationException)
         {
             return false;
         }

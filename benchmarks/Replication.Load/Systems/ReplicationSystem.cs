@@ -80,7 +80,7 @@ internal sealed class ReplicationSystem(LoadOptions options, string? build) : IE
         using CancellationTokenSource limit = new(Patience);
         while (await LeaderAsync(group) is var leader && leader != _cluster!.Addresses[1])
         {
-            using Grpc.ReplicationClient client = new(new() { Endpoints = { leader } });
+            using ReplicationClient client = new(new() { Endpoints = { leader } });
             await client.TransferLeadershipAsync(group, new(1), limit.Token);
             await Task.Delay(100, limit.Token);
         }
@@ -121,7 +121,7 @@ internal sealed class ReplicationSystem(LoadOptions options, string? build) : IE
             KeyValueWriteResult result = await _client!.PutAsync(key, value, cancellationToken);
             return result.Outcome == WriteOutcome.Committed;
         }
-        catch (Exception e) when (e is Errors.ReplicationException or OperationCanceledException)
+        catch (Exception e) when (e is ReplicationException or OperationCanceledException)
         {
             return false;
         }

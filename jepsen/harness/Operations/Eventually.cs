@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using Replication;
 using Replication.Errors;
 
 namespace Harness.Operations;

@@ -1,3 +1,4 @@
+using Replication;
 using Replication.Grpc;
 using Replication.Hosting;
 using Replication.Raft;

@@ -3,6 +3,7 @@ using Harness.Nemeses;
 using Harness.Operations.Steps;
 using Harness.Runs;
 using KvProcesses.Workloads;
+using Replication;
 using Replication.Errors;
 using Replication.Testing.Checkers;
 using Replication.Testing.Histories;

@@ -2,6 +2,7 @@ using System.Diagnostics;
 using Harness.Operations;
 using Harness.Operations.Steps;
 using Harness.Runs;
+using Replication;
 using Replication.Grpc;
 using Replication.Testing.Checkers;
 

@@ -1,6 +1,5 @@
 using Replication;
 using Replication.Access;
-using Replication.Grpc;
 
 namespace Recipes.Packages;
 

@@ -1,6 +1,5 @@
 using Replication;
 using Replication.Federation;
-using Replication.Grpc;
 
 namespace Recipes.Programs;
 

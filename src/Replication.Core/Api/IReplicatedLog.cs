@@ -110,7 +110,7 @@ public interface IReplicatedLog
     /// <summary>Opens a session. A write that is retried with one of its request ids is executed once.</summary>
     /// <param name="timeout">The idle time after which it expires, 1 s to 365 days; null for the default.</param>
     /// <param name="cancellationToken">Ends the wait. An unused session expires by itself.</param>
-    /// <exception cref="Errors.ReplicationException">No session could be opened now.</exception>
+    /// <exception cref="ReplicationException">No session could be opened now.</exception>
     ValueTask<ClientSession> OpenSessionAsync(TimeSpan? timeout = null, CancellationToken cancellationToken = default);
 
     /// <summary>Closes a session. Later writes with its request ids are rejected.</summary>

@@ -1,4 +1,4 @@
-namespace Replication.Errors;
+namespace Replication;
 
 /// <summary>The base class of this library's errors. Invalid arguments throw <see cref="ArgumentException"/>
 /// instead.</summary>

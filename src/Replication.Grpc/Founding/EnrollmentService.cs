@@ -50,7 +50,7 @@ internal sealed class EnrollmentService(
 
             return new();
         }
-        catch (Exception e) when (e is ArgumentException or Errors.ReplicationException)
+        catch (Exception e) when (e is ArgumentException or ReplicationException)
         {
             throw new RpcException(new Status(StatusCode.FailedPrecondition, e.Message));
         }

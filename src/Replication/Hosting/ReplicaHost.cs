@@ -311,7 +311,7 @@ public sealed class ReplicaHost : IAsyncDisposable
     /// <param name="options">What to back up; by default all groups, in full.</param>
     /// <param name="cancellationToken">Cancels the backup and removes its files.</param>
     /// <returns>The backup. It includes every write acknowledged before the call.</returns>
-    /// <exception cref="Errors.ReplicationException">No backup was made, or a partial one; see
+    /// <exception cref="ReplicationException">No backup was made, or a partial one; see
     /// <see cref="BackupException"/>.</exception>
     public async Task<BackupInfo> BackupAsync(
         IBackupStorage storage, BackupOptions? options = null, CancellationToken cancellationToken = default)

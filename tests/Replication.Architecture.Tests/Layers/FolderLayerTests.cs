@@ -97,7 +97,7 @@ public sealed class FolderLayerTests
     [Fact]
     public void Only_Hosting_knows_dependency_injection()
     {
-        using CompiledUses uses = new(typeof(Replication.Errors.ReplicationException).Assembly.Location);
+        using CompiledUses uses = new(typeof(ReplicationException).Assembly.Location);
 
         Repository.AssertNone(
             uses.All()

@@ -71,7 +71,7 @@ public sealed class SteppedCodeTests
     [Fact]
     public void Stepped_code_uses_nothing_that_a_simulator_can_not_own()
     {
-        using CompiledUses uses = new(typeof(Replication.Errors.ReplicationException).Assembly.Location);
+        using CompiledUses uses = new(typeof(ReplicationException).Assembly.Location);
         UsedMember[] stepped = [.. uses.All().Where(IsStepped)];
 
         Assert.True(
@@ -86,7 +86,7 @@ public sealed class SteppedCodeTests
     [Fact]
     public void No_loop_of_stepped_code_or_of_the_core_follows_the_order_of_a_hash_table()
     {
-        using CompiledUses package = new(typeof(Replication.Errors.ReplicationException).Assembly.Location);
+        using CompiledUses package = new(typeof(ReplicationException).Assembly.Location);
         using CompiledUses core = new(typeof(Replication.Raft.RaftConfig).Assembly.Location);
 
         Repository.AssertNone(

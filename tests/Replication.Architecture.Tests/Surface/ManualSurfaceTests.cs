@@ -37,7 +37,7 @@ public sealed partial class ManualSurfaceTests
     [Fact]
     public void There_is_one_namespace_for_each_topic() => Assert.Equal(
         [
-            "Replication", "Replication.Access", "Replication.Backup", "Replication.Backup.S3", "Replication.Errors",
+            "Replication", "Replication.Access", "Replication.Backup", "Replication.Backup.S3",
             "Replication.Etcd", "Replication.Faster", "Replication.Federation", "Replication.Federation.PostgreSql",
             "Replication.Federation.Redis", "Replication.Federation.Sqlite", "Replication.Geo", "Replication.Grpc",
             "Replication.Hosting", "Replication.Raft", "Replication.Raft.Primitives", "Replication.StateMachines",
@@ -45,7 +45,7 @@ public sealed partial class ManualSurfaceTests
         ],
         PublicTypes.Select(type => type.Namespace).Distinct().Order(StringComparer.Ordinal));
 
-    // Programs that follow the manual of 0.5 use the old namespaces of these two types.
+    // A node id belongs to the Raft package. Applications read it from results without naming its type.
     [Fact]
     public void Application_types_are_in_the_root_namespace()
     {
@@ -57,10 +57,8 @@ public sealed partial class ManualSurfaceTests
             typeof(QuorumUnavailableException), typeof(ReplicationClientOptions),
         ];
 
-        Assert.Equal(
-            [typeof(Errors.ReplicationException), typeof(NodeId)],
-            WithNeeded(entries).Where(type => type.Namespace != "Replication")
-                .OrderBy(type => type.FullName, StringComparer.Ordinal));
+        Assert.Equal([typeof(NodeId)], WithNeeded(entries).Where(type => type.Namespace != "Replication"));
+        Assert.Equal("Replication", typeof(ReplicationClient).Namespace);
     }
 
     [Theory]

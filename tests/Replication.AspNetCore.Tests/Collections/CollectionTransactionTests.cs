@@ -28,7 +28,7 @@ public sealed class CollectionTransactionTests(SharedCluster.Nodes cluster) : IA
     public async Task Writes_and_events_of_several_collections_commit_together(bool remote)
     {
         IKeyValueStore store = await cluster.ResetAsync(remote);
-        using Grpc.ReplicationClient client = new(new() { Endpoints = { cluster.Endpoint } });
+        using ReplicationClient client = new(new() { Endpoints = { cluster.Endpoint } });
         JsonCollection<string> orders = new(store, "orders/") { Outbox = client.ReplicatedLog("events") };
         await _left.AddAsync("hold", 1);
 
@@ -178,7 +178,7 @@ public sealed class CollectionTransactionTests(SharedCluster.Nodes cluster) : IA
         JsonTransaction? escaped = null;
         JsonTransactionDecision? old = null;
         await _store.TransactAsync(async tx => old = (escaped = tx).Commit());
-        using Grpc.ReplicationClient client = new(new() { Endpoints = { cluster.Endpoint } });
+        using ReplicationClient client = new(new() { Endpoints = { cluster.Endpoint } });
         JsonCollection<int> elsewhere = new(client.KeyValueStore("other"), "left/");
 
         Assert.Throws<InvalidOperationException>(() => escaped!.Add(_left, "a", 1));

@@ -130,7 +130,7 @@ public sealed class DeploymentTests : Regions
     {
         IHost app = Build($"ClusterName=shop NodeId=1 Members:1={Address(1)}");
         await app.StartAsync();
-        using Grpc.ReplicationClient client = Client(1);
+        using ReplicationClient client = Client(1);
 
         Assert.False(await IsAsync(app, "primary"));
         Assert.Empty((await Get<HealthCheckService>(app).CheckHealthAsync(_ => false)).Entries);

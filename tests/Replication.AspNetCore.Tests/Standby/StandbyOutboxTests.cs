@@ -142,7 +142,7 @@ public sealed class StandbyOutboxTests : Applications
         // This exceeds the history that the store keeps.
         await Store(_sites[East]).PutAsync("large", new byte[200_000]);
         await Store(_sites[East]).DeleteAsync("large");
-        await Assert.ThrowsAnyAsync<Errors.ReplicationException>(
+        await Assert.ThrowsAnyAsync<ReplicationException>(
             () => Store(_sites[East]).ReadChangesAsync(new(Rows) { FromRevision = 1 }).AsTask());
         await Links(West, Orders).ResumeAsync("standby");
         await WaitUntilSameAsync(Orders);

@@ -17,7 +17,7 @@ public sealed class MissingGroupTests : Applications
             .AddReplicationNode(section).AddKeyValueStore("orders").AddReplicatedLog("events")
             .AddCatalogStore("none").AddCatalogStore("events").AddCatalogStore("parts").AddCatalogLog("none"));
         await app.StartAsync();
-        using Grpc.ReplicationClient client = Client(1);
+        using ReplicationClient client = Client(1);
         await client.BootstrapAsync();
         await ReadyAsync(app);
         await Node(app).Host.CreateStoreAsync("parts", GroupKind.KeyValueStore, new StoreLayout { Partitions = 2 });

@@ -75,7 +75,7 @@ public abstract class RepairTest : IAsyncLifetime
             Assert.Equal(Value.ToArray(), (await StoreAt(node).GetAsync(Bytes(key))).Value.ToArray());
             return true;
         }
-        catch (Errors.ReplicationException error) when (error.IsSafeToRetry)
+        catch (ReplicationException error) when (error.IsSafeToRetry)
         {
             return false;
         }

@@ -192,7 +192,7 @@ public sealed class BranchImportTests : PartitionTestBase
             [(await store.GetAsync(KeyIn(0, 2))).Position, (await store.GetAsync(KeyIn(1, 2))).Position];
         string[] first = await ReportAsync(0, cuts[0].HistoryId);
 
-        await Assert.ThrowsAsync<Errors.ReplicationException>(
+        await Assert.ThrowsAsync<ReplicationException>(
             async () => await store.ImportAsync(Input([.. first, .. await ReportAsync(1, cuts[0].HistoryId)])));
         Assert.Equal(0, await store.CountAsync());
 

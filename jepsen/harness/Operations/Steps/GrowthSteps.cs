@@ -1,6 +1,7 @@
 using Harness.Operations.Clients;
 using KvProcesses.Processes;
 using KvProcesses.Workloads;
+using Replication;
 using Replication.Grpc;
 using Replication.Hosting;
 

@@ -42,7 +42,7 @@ public static class StoreRequestExtensions
     /// <param name="store">The store.</param>
     /// <param name="timeout">The idle time after which it expires, 1 s to 365 days; null for the default.</param>
     /// <param name="cancellationToken">Ends the wait. An unused session expires by itself.</param>
-    /// <exception cref="Errors.ReplicationException">The store has 10,000 sessions, or cannot be reached. Safe to
+    /// <exception cref="ReplicationException">The store has 10,000 sessions, or cannot be reached. Safe to
     /// retry.</exception>
     public static ValueTask<ClientSession> OpenSessionAsync(
         this IKeyValueStore store, TimeSpan? timeout = null, CancellationToken cancellationToken = default) =>

@@ -61,7 +61,7 @@ public readonly record struct KeyValueReadResult
     {
         if (!Found && Omission is not null)
         {
-            throw new Errors.ReplicationException(
+            throw new ReplicationException(
                 $"The key may exist, but its source omits keys: {Omission}. To accept that, read it with the store's "
                 + "GetAsync, whose result has the Omission.");
         }

@@ -24,7 +24,7 @@ public static class CoordinationExtensions
 
     /// <summary>Takes a lock if it is free, or becomes free within <paramref name="timeout"/>.</summary>
     /// <returns>The held lock, or null.</returns>
-    /// <exception cref="Errors.ReplicationException">The store was unavailable for the timeout, and at least 2 s.
+    /// <exception cref="ReplicationException">The store was unavailable for the timeout, and at least 2 s.
     /// </exception>
     public static Task<LockHandle?> TryAcquireLockAsync(
         this IKeyValueStore store, string name, TimeSpan timeout = default, TimeSpan? ttl = null,

@@ -177,7 +177,7 @@ internal abstract class GroupClient
     /// <summary>Waits until this node may answer a linearizable read from its applied state.</summary>
     /// <param name="mayUseLease">Whether the leader's lease is enough, if this node has one.</param>
     /// <param name="cancellationToken">Stops the wait.</param>
-    /// <exception cref="Errors.ReplicationException">QuorumUnavailableException: no leader confirmed itself in
+    /// <exception cref="ReplicationException">QuorumUnavailableException: no leader confirmed itself in
     /// time.</exception>
     public abstract ValueTask<ReadPosition> ReadIndexAsync(bool mayUseLease, CancellationToken cancellationToken);
 

@@ -98,7 +98,7 @@ public sealed class CatalogCommandTests : ToolTestBase
         const long Skipped = 4L << 36;
         await SucceedAsync("store", "create", "s", "--epoch", "5");
         Assert.Equal(5, (int)(await JsonAsync("store", "raise-epoch", "s", "--epoch", "2"))["epoch"]!);
-        using Grpc.ReplicationClient client = Connect();
+        using ReplicationClient client = Connect();
         string token = $"{(await client.KeyValueStore("s").PutAsync("k", "1")).SessionToken}";
         await client.KeyValueStore("s").PutAsync("k", "2");
         await client.ReplicatedLog("a").AppendStringAsync("first");

@@ -73,7 +73,7 @@ public sealed class ToolTests : ToolTestBase
         piped.StandardOutput.Close();
         Assert.Equal(0, await ExitCodeAsync(piped));
 
-        using Grpc.ReplicationClient client = Connect();
+        using ReplicationClient client = Connect();
         (await client.ReplicatedLog("events").TrimAsync(2)).EnsureCommitted();
         JsonNode record = JsonNode.Parse(await SucceedAsync("log", "read", "events", "--json"))!;
         Assert.Equal((2, "read"), ((int)record["position"]!, (string?)record["value"]));

@@ -183,7 +183,7 @@ internal sealed class StoreReportImport(IReadOnlyList<IKeyValueStore> partitions
                     .SearchAsync(Options.OpenOutbox(name), time, id => Events.Find(id)?.IsPublished = true, stop)
                     .ConfigureAwait(false);
             }
-            catch (Exception error) when (error is ArgumentException or Errors.ReplicationException)
+            catch (Exception error) when (error is ArgumentException or ReplicationException)
             {
                 RequireConsent(report, $"has events that log '{name}' may already have, and the log cannot be "
                     + $"searched: {error.Message.TrimEnd('.')}");

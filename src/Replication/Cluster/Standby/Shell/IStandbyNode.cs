@@ -7,7 +7,7 @@ namespace Replication.Cluster.Standby.Shell;
 
 /// <summary>What a <see cref="StandbyAgent"/> sees of its node, and what it can do there. Thread-safe.</summary>
 /// <remarks>The agent waits only through this, the catalog's client and the link transport, so a simulation can run
-/// it. Failures are <see cref="Errors.ReplicationException"/>s.</remarks>
+/// it. Failures are <see cref="ReplicationException"/>s.</remarks>
 internal interface IStandbyNode
 {
     NodeId Id { get; }
