@@ -9,7 +9,7 @@ using RequestId = Replication.RequestId;
 
 namespace Replication;
 
-/// <summary>A state machine that implements <see cref="IRemotelyAccessible"/>, reached over gRPC.</summary>
+/// <summary>A state machine that implements <c>IRemotelyAccessible</c>, reached over gRPC.</summary>
 /// <remarks>Thread-safe. Calls fail over and are retried like those of <see cref="RemoteKeyValueStore"/>.</remarks>
 public sealed class RemoteStateMachine
 {
@@ -81,7 +81,7 @@ public sealed class RemoteStateMachine
         };
     }
 
-    /// <summary>Runs <see cref="IRemotelyAccessible.Query"/> on a node, and returns its result.</summary>
+    /// <summary>Runs <c>IRemotelyAccessible.Query</c> on a node, and returns its result.</summary>
     /// <param name="query">The query; copied before the call returns.</param>
     /// <param name="consistency">How fresh the state must be; linearizable by default.</param>
     /// <param name="cancellationToken">Cancels the query.</param>

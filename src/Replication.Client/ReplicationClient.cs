@@ -101,7 +101,7 @@ public sealed class ReplicationClient : IDisposable
     public StandbyCluster Standby => field ??= new(new RemoteStandby(_caller, _callTimeout).CallAsync, Links);
 
     /// <summary>Gets a state machine by name, without contacting the cluster. The machine must implement
-    /// <see cref="IRemotelyAccessible"/>.</summary>
+    /// <c>IRemotelyAccessible</c>.</summary>
     public RemoteStateMachine StateMachine(string group)
     {
         ArgumentException.ThrowIfNullOrEmpty(group);
@@ -117,33 +117,48 @@ public sealed class ReplicationClient : IDisposable
 
     internal Task<GroupMembership[]> ListMembersAsync() => _membership.ListAsync(default);
 
-    /// <inheritdoc cref="ReplicaHost.Cluster"/>
+    /// <summary>Gets the calls that add, drain and remove nodes, and balance the placed replicas.</summary>
     public ClusterAdmin Cluster { get; }
 
     internal RemoteRecovery Recovery => new(_caller);
 
-    /// <inheritdoc cref="ReplicaHost.CreateStoreAsync(string, GroupKind, CancellationToken)"/>
+    /// <summary>Creates a store or log on every node, including those that are down or join later. Safe to retry.
+    /// </summary>
+    /// <param name="name">1 to 128 letters, digits, '.', '_', '-' or '/', starting with a letter or digit.</param>
+    /// <param name="kind">A store or a log.</param>
+    /// <param name="cancellationToken">Stops the wait; the group may still be created.</param>
+    /// <returns>The new or existing group.</returns>
+    /// <exception cref="ArgumentException">The name or the kind is invalid.</exception>
+    /// <exception cref="CatalogException">The cluster refused; see <see cref="CatalogError"/>.</exception>
+    /// <exception cref="QuorumUnavailableException">No majority responded. The store may still be created.</exception>
     public Task<StoreInfo> CreateStoreAsync(
         string name, GroupKind kind = GroupKind.KeyValueStore, CancellationToken cancellationToken = default) =>
         _catalog.CreateAsync(name, kind, cancellationToken);
 
-    /// <inheritdoc cref="ReplicaHost.CreateStoreAsync(string, GroupKind, StoreLayout, CancellationToken)"/>
+    /// <summary>Creates a store or log on some of the nodes, and returns when all its partitions serve. Safe to retry.
+    /// </summary>
+    /// <exception cref="ArgumentException">The name, kind or layout is invalid.</exception>
+    /// <exception cref="CatalogException">The cluster refused; see <see cref="CatalogError"/>.</exception>
+    /// <exception cref="QuorumUnavailableException">No majority responded. The store may still be created.</exception>
     public Task<StoreInfo> CreateStoreAsync(
         string name, GroupKind kind, StoreLayout layout, CancellationToken cancellationToken = default) =>
         _catalog.CreateAsync(name, kind, layout, cancellationToken);
 
-    /// <inheritdoc cref="ReplicaHost.OpenPartitionedStoreAsync"/>
+    /// <summary>Opens a store that was created with partitions. It follows their moves.</summary>
+    /// <exception cref="GroupNotFoundException">Nothing of this name is partitioned.</exception>
     public Task<PartitionedStore> OpenPartitionedStoreAsync(
         string name, CancellationToken cancellationToken = default) =>
         PartitionedStore.OpenAsync(
             name, GetPartitionCountAsync(name, GroupKind.KeyValueStore, cancellationToken), KeyValueStore);
 
-    /// <inheritdoc cref="ReplicaHost.OpenPartitionedLogAsync"/>
+    /// <summary>Opens a log that was created with partitions. It follows their moves.</summary>
+    /// <exception cref="GroupNotFoundException">Nothing of this name is partitioned.</exception>
     public Task<PartitionedLog> OpenPartitionedLogAsync(string name, CancellationToken cancellationToken = default) =>
         PartitionedLog.OpenAsync(
             name, GetPartitionCountAsync(name, GroupKind.ReplicatedLog, cancellationToken), ReplicatedLog);
 
-    /// <inheritdoc cref="ReplicaHost.OpenPartitionedLinksAsync"/>
+    /// <summary>Gets the links of all partitions of a store or log.</summary>
+    /// <exception cref="GroupNotFoundException">Nothing of this name is partitioned.</exception>
     public Task<PartitionedLinks> OpenPartitionedLinksAsync(
         string name, CancellationToken cancellationToken = default) =>
         PartitionedLinks.OpenAsync(name, GetPartitionCountAsync(name, cancellationToken), Links);
@@ -170,11 +185,24 @@ public sealed class ReplicationClient : IDisposable
     internal Task<bool> IsGatewayAsync(string store, CancellationToken token) =>
         RemoteStatus.IsGatewayAsync(_caller, store, token);
 
-    /// <inheritdoc cref="ReplicaHost.ListStoresAsync"/>
+    /// <summary>Lists the stores and logs of the cluster's catalog, linearizably, and the other ones of the node that
+    /// responds. They are in ordinal order of their names.</summary>
+    /// <exception cref="QuorumUnavailableException">No majority responded.</exception>
     public Task<IReadOnlyList<StoreInfo>> ListStoresAsync(CancellationToken cancellationToken = default) =>
         _catalog.ListAsync("", cancellationToken);
 
-    /// <inheritdoc cref="ReplicaHost.UpdateStoreAsync"/>
+    /// <summary>Changes how many nodes hold a store or log while it serves, and waits until they do. Safe to retry.
+    /// </summary>
+    /// <param name="name">Its name. All partitions change together.</param>
+    /// <param name="replicas">1 to 9, which places an unplaced group for good. Null puts a group with hand-chosen
+    /// members on every node again.</param>
+    /// <param name="progress">Receives the placement up to five times a second while replicas move.</param>
+    /// <param name="cancellationToken">Stops the wait; a recorded change continues.</param>
+    /// <exception cref="ArgumentException">The name or the count is invalid.</exception>
+    /// <exception cref="CatalogException">The cluster refused; see <see cref="CatalogError"/>.</exception>
+    /// <exception cref="ClusterException">The group cannot be placed, or the change is blocked or was replaced.
+    /// </exception>
+    /// <exception cref="QuorumUnavailableException">No majority responded.</exception>
     public async Task UpdateStoreAsync(
         string name, int? replicas, IProgress<ClusterPlacement>? progress = null,
         CancellationToken cancellationToken = default)
@@ -186,7 +214,14 @@ public sealed class ReplicationClient : IDisposable
         }
     }
 
-    /// <inheritdoc cref="ReplicaHost.DeleteStoreAsync"/>
+    /// <summary>Deletes a store or log of the catalog, with its data, from every node, and frees its name.</summary>
+    /// <param name="name">Its name.</param>
+    /// <param name="id">Deletes only the group with this <see cref="StoreInfo.Id"/>, so that a retry cannot hit a newer
+    /// one of the same name. By default, whichever has the name.</param>
+    /// <param name="cancellationToken">Stops the wait; the group may still be deleted.</param>
+    /// <returns>Whether this call deleted it.</returns>
+    /// <exception cref="CatalogException">The group exists, but is not in the catalog.</exception>
+    /// <exception cref="QuorumUnavailableException">No majority responded.</exception>
     public Task<bool> DeleteStoreAsync(
         string name, GroupId id = default, CancellationToken cancellationToken = default) =>
         _catalog.DeleteAsync(name, id, cancellationToken);

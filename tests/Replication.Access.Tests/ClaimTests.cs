@@ -39,7 +39,8 @@ public sealed class ClaimTests
     [InlineData("user: {like: 'a?*'}", "user", "ana", Differs)]
     [InlineData("scope: 'orders:*'", "scope", "orders:*", Matches)]
     [InlineData("scope: {equals: 'orders:*'}", "scope", "orders:read", Differs)]
-    public void A_doubtful_match_restricts_but_never_grants(string pattern, string name, string value, AccessRights has)
+    internal void A_doubtful_match_restricts_but_never_grants(
+        string pattern, string name, string value, AccessRights has)
     {
         AccessPolicy policy = PolicyFor($"claims: {{{pattern}}}");
         Principal direct = Holding(name, value);

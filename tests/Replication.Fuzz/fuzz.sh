@@ -12,8 +12,10 @@ fi
 
 mkdir "$work/seeds"
 dotnet "$work/bin/Replication.Fuzz.dll" seed "$target" "$work/seeds/sample"
-DOTNET_ROLL_FORWARD=Major sharpfuzz "$work/bin/Replication.dll" \
-  Replication.Storage.{Tables,Manifests,Compaction,Engine} Replication.Codecs
+for assembly in Replication Replication.Core; do
+  DOTNET_ROLL_FORWARD=Major sharpfuzz "$work/bin/$assembly.dll" \
+    Replication.Storage.{Tables,Manifests,Compaction,Engine} Replication.Codecs
+done
 
 echo "Log and findings: $work"
 export AFL_SKIP_BIN_CHECK=1 AFL_SKIP_CPUFREQ=1 AFL_NO_AFFINITY=1 AFL_NO_UI=1

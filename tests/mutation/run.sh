@@ -14,7 +14,7 @@ work=$(realpath "$work")
 tool=$work/tool/Replication.Mutation.dll
 
 if [[ ! -f $work/mutated/Replication.dll ]]; then
-    tar -c --exclude=bin --exclude=obj global.json Directory.*.props src/Replication{,.Raft} | tar -x -C "$work"
+    tar -c --exclude=bin --exclude=obj global.json Directory.*.props src/Replication{,.Core,.Raft} | tar -x -C "$work"
     dotnet build tests/mutation -v quiet -o "$work/tool"
     cd "$work"
     dotnet "$tool" instrument src/Replication 'Storage/(Memtables|Tables|Compaction)/|Kv/Transactions/'

@@ -3,7 +3,6 @@ using System.Text;
 using Replication.Access.Rules;
 using Replication.Primitives;
 using Replication.Sessions;
-using Replication.StateMachines;
 
 namespace Replication.Access.Binding;
 

@@ -6,7 +6,7 @@ namespace Replication.Codecs;
 
 /// <summary>Writes MessagePack in its shortest encodings, straight into an output.</summary>
 /// <remarks>The package's writer has a buffer of its own, which would copy every value once more. This one never asks
-/// for more space than it fills, as <see cref="ExactBufferWriter"/> requires. Pass it by reference, and call
+/// for more space than it fills, as <c>ExactBufferWriter</c> requires. Pass it by reference, and call
 /// <see cref="Flush"/> before anything else uses the output.</remarks>
 internal ref struct StrictWriter(IBufferWriter<byte> output)
 {

@@ -1,7 +1,7 @@
 using Replication.Codecs;
 using Replication.Raft.Primitives;
 
-namespace Replication.Storage.Engine;
+namespace Replication.Primitives;
 
 /// <summary>The numbers that a row has beside its value. All zero for a key written in format 1.</summary>
 internal readonly record struct KeyRevisions(long Create, long Mod, long Changes, long Lease)

@@ -46,7 +46,7 @@ internal enum KeyValueStatus : byte
     /// <summary>The command could not be read; the position follows. Nothing was changed.</summary>
     Malformed = 4,
 
-    /// <summary>A format 2 command was refused; see <see cref="StoreResult"/>. Nothing was changed.</summary>
+    /// <summary>A format 2 command was refused; see <c>StoreResult</c>. Nothing was changed.</summary>
     Refused = 5,
 
     /// <summary>Indexes refused some of the merged puts of an entry. No caller sees it.</summary>

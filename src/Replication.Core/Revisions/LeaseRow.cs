@@ -1,5 +1,5 @@
 using Replication.Kv.History;
-using Replication.Storage.Engine;
+using Replication.Primitives;
 
 namespace Replication.Kv.Leases;
 

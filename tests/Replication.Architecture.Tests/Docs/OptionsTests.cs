@@ -11,8 +11,8 @@ public sealed partial class OptionsTests
 {
     private static readonly string[] Packages =
     [
-        "Replication", "Replication.Client", "Replication.Etcd", "Replication.Faster", "Replication.Grpc",
-        "Replication.Testing",
+        "Replication", "Replication.Client", "Replication.Core", "Replication.Etcd", "Replication.Faster",
+        "Replication.Grpc", "Replication.Testing",
     ];
 
     private static IEnumerable<string> OptionPages => Repository.TextFiles.Where(

@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using System.Reflection;
 using System.Reflection.Emit;
 using System.Reflection.Metadata;
 using System.Reflection.Metadata.Ecma335;
@@ -25,6 +26,19 @@ internal sealed class CompiledUses : IDisposable
         _image = new PEReader(File.OpenRead(assemblyPath));
         _metadata = _image.GetMetadataReader();
         _names = new NamesInSignatures(_metadata);
+    }
+
+    /// <summary>Reads the uses of some packages.</summary>
+    public static List<UsedMember> In(params string[] packages)
+    {
+        List<UsedMember> all = [];
+        foreach (string package in packages)
+        {
+            using CompiledUses uses = new(Assembly.Load(package).Location);
+            all.AddRange(uses.All());
+        }
+
+        return all;
     }
 
     public void Dispose() => _image.Dispose();

@@ -1,6 +1,7 @@
 namespace Replication.Architecture.Tests.Layers;
 
-/// <summary>Dependencies between the folders of the package Replication point down.</summary>
+/// <summary>Dependencies between the folders of Replication.Core and Replication point down.</summary>
+/// <remarks>A folder has the same layer in both packages, so the order also holds from one to the other.</remarks>
 public sealed class FolderLayerTests
 {
     /// <summary>The layers, lowest first. Folders of one layer do not use each other, unless a plus joins them. A file
@@ -26,21 +27,21 @@ public sealed class FolderLayerTests
         "Invoking/Routing",
         "Backup/Shell",
         "Cluster/Recovery/Shell Cluster/Standby/Shell",
-        "Hosting",
+        "Hosting Registration",
     ];
 
     /// <summary>The files that lower folders may use.</summary>
     private static readonly (string File, string[] Users)[] Exceptions =
     [
-        // Default members of the released interfaces check their arguments as a store does.
-        ("Kv/KeyValueChecks.cs", ["Api/"]),
+        // A paged scan marks its hold, so that the store can tell it from others.
         ("Kv/History/ScanHolds.cs", ["Api/HistoryHold.cs"]),
 
         // QuorumRecovery, which is released, lists the placed groups that it would lose.
         ("Cluster/Record/StoredCatalog.cs", ["Storage/Inspection/"]),
     ];
 
-    private static readonly (string From, string To, UsedMember Use)[] Uses = [.. SourceFolders.UsesIn("Replication")];
+    private static readonly (string From, string To, UsedMember Use)[] Uses =
+        [.. SourceFolders.UsesIn(SourceFolders.CoreAndEngine)];
 
     [Fact]
     public void Folders_use_folders_below_them_only()
@@ -95,19 +96,20 @@ public sealed class FolderLayerTests
             .Select(each => each.From).Distinct().Order(StringComparer.Ordinal));
 
     [Fact]
-    public void Only_Hosting_knows_dependency_injection()
+    public void Only_Hosting_and_Registration_know_dependency_injection()
     {
-        using CompiledUses uses = new(typeof(ReplicationException).Assembly.Location);
+        string[] spaces =
+        [
+            "Microsoft.Extensions.DependencyInjection", "Microsoft.Extensions.Hosting", "Microsoft.Extensions.Options",
+        ];
+        Dictionary<string, string> files = SourceFolders.Of(SourceFolders.CoreAndEngine);
 
         Repository.AssertNone(
-            uses.All()
-                .Where(u => u.UserNamespace != "Replication.Hosting"
-                    && (u.TargetNamespace.StartsWith(
-                        "Microsoft.Extensions.DependencyInjection", StringComparison.Ordinal)
-                        || u.TargetNamespace.StartsWith("Microsoft.Extensions.Hosting", StringComparison.Ordinal)
-                        || u.TargetNamespace.StartsWith("Microsoft.Extensions.Options", StringComparison.Ordinal)))
-                .Select(u => u.ToString()).Distinct(StringComparer.Ordinal),
-            "Take what is needed as a constructor argument; registration belongs into src/Replication/Hosting.");
+            CompiledUses.In(SourceFolders.CoreAndEngine)
+                .Where(use => IsIn(use.TargetNamespace, spaces)
+                    && !IsIn(files.GetValueOrDefault(use.User.Split('`')[0], ""), "Hosting/", "Registration/"))
+                .Select(use => use.ToString()).Distinct(StringComparer.Ordinal),
+            "Take what is needed as a constructor argument, and register it in one of those two folders.");
     }
 
     private static bool IsIn(string file, params string[] paths) =>

@@ -16,17 +16,18 @@ public sealed partial class LayoutTests
         Folders.Where(folder => folder.Count() > MaxFiles).Select(folder => $"{folder.Key}: {folder.Count()}"),
         "Group them by topic.");
 
-    // The two exceptions hold types from several released namespaces.
+    // The exceptions hold types from several released namespaces.
     [Fact]
     public void A_namespace_is_a_folder_or_that_of_a_public_type_beside_it() => Repository.AssertNone(
-        Folders.Where(folder => folder.Key is not ("Replication/Revisions" or "Replication.Client/Registration"))
-            .SelectMany(Misplaced),
+        Folders.Where(folder => folder.Key is not ("Replication/Revisions" or "Replication.Core/Revisions"
+            or "Replication.Core/Registration" or "Replication.Client/Registration")).SelectMany(Misplaced),
         "Move the file or rename its namespace. A public type keeps its namespace.");
 
     private static IEnumerable<string> Misplaced(IGrouping<string, string> folder)
     {
         string path = folder.Key.Replace('/', '.')
             .Replace("Replication.AspNetCore", "Replication", StringComparison.Ordinal) // Its RootNamespace.
+            .Replace("Replication.Core", "Replication", StringComparison.Ordinal)
             .Replace("Replication.Client", "Replication.Grpc", StringComparison.Ordinal);
         HashSet<string> released =
             [.. folder.Where(file => PublicType().IsMatch(Repository.Read(file))).Select(SpaceOf)];

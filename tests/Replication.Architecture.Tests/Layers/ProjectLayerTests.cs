@@ -1,3 +1,4 @@
+using System.Reflection;
 using System.Xml.Linq;
 
 namespace Replication.Architecture.Tests.Layers;
@@ -8,11 +9,12 @@ public sealed class ProjectLayerTests
     private static readonly Dictionary<string, string[]> Allowed = new(StringComparer.Ordinal)
     {
         ["Replication.Raft"] = [],
-        ["Replication"] = ["Replication.Raft"],
-        ["Replication.Access"] = ["Replication"],
+        ["Replication.Core"] = ["Replication.Raft"],
+        ["Replication"] = ["Replication.Core"],
+        ["Replication.Access"] = ["Replication.Core"],
         ["Replication.Federation"] = ["Replication.Access"],
         ["Replication.Faster"] = ["Replication", "Replication.Raft"],
-        ["Replication.Client"] = ["Replication"],
+        ["Replication.Client"] = ["Replication.Core"],
         ["Replication.Grpc"] = ["Replication", "Replication.Access", "Replication.Client", "Replication.Raft"],
         ["Replication.Testing"] = ["Replication", "Replication.Federation", "Replication.Raft"],
         ["Replication.Federation.PostgreSql"] = ["Replication.Federation"],
@@ -29,6 +31,8 @@ public sealed class ProjectLayerTests
             "Replication.Federation.PostgreSql", "Replication.Federation.Redis", "Replication.Federation.Sqlite",
         ],
     };
+
+    private static readonly string[] Engine = ["Replication", "K4os.Compression.LZ4"];
 
     [Fact]
     public void Packages_refer_to_packages_below_them_only()
@@ -60,8 +64,19 @@ public sealed class ProjectLayerTests
         Assert.Single(Violations("Replication.Faster", planted, Allowed["Replication.Faster"]));
     }
 
+    [Theory]
+    [InlineData("Replication.Core")]
+    [InlineData("Replication.Client")]
+    [InlineData("Replication.Access")]
+    [InlineData("Replication.Federation")]
+    public void A_package_without_a_node_does_not_load_the_engine(string package) =>
+        Assert.Empty(LoadedBy(package).Intersect(Engine));
+
     [Fact]
-    public void The_core_depends_on_nothing()
+    public void The_server_loads_the_engine() => Assert.Empty(Engine.Except(LoadedBy("Replication.Grpc")));
+
+    [Fact]
+    public void The_Raft_core_depends_on_nothing()
     {
         XDocument project = XDocument.Load(Repository.FullPath("src/Replication.Raft/Replication.Raft.csproj"));
         string[] dependencies =
@@ -73,7 +88,7 @@ public sealed class ProjectLayerTests
         ];
 
         Repository.AssertNone(
-            dependencies, "The core has no dependency that ships. What needs one belongs into Replication.");
+            dependencies, "It has no dependency that ships. What needs one belongs into a package above it.");
     }
 
     [Fact]
@@ -94,6 +109,11 @@ public sealed class ProjectLayerTests
 
         Repository.AssertNone(violations, "A sample shows what users can do. Make the member public or do without it.");
     }
+
+    // The assemblies that the compiled package refers to, itself or through other packages of ours.
+    private static IEnumerable<string> LoadedBy(string package) => Assembly.Load(package).GetReferencedAssemblies()
+        .Select(reference => reference.Name!)
+        .SelectMany(name => Allowed.ContainsKey(name) ? LoadedBy(name).Append(name) : [name]);
 
     private static bool IsPackage(string project) => project.StartsWith("src/", StringComparison.Ordinal);
 

@@ -1,4 +1,3 @@
-using System.Reflection;
 using System.Text.RegularExpressions;
 
 namespace Replication.Architecture.Tests.Layers;
@@ -6,13 +5,17 @@ namespace Replication.Architecture.Tests.Layers;
 /// <summary>Finds where types are declared. A moved type keeps its namespace, so the name does not tell.</summary>
 internal static partial class SourceFolders
 {
-    /// <summary>Maps the full name of each type to its file, from the folder of the project.</summary>
-    public static Dictionary<string, string> Of(string project)
+    /// <summary>Gets the two projects that share their folders: a topic has its shared types in the first, and what
+    /// only a node needs in the second.</summary>
+    public static string[] CoreAndEngine { get; } = ["Replication.Core", "Replication"];
+
+    /// <summary>Maps the full name of each type to its file, from the folder of its project.</summary>
+    public static Dictionary<string, string> Of(params string[] projects)
     {
         Dictionary<string, string> files = new(StringComparer.Ordinal);
         foreach (string file in Repository.CSharpFiles)
         {
-            if (file.Split('/') is ["src", var owner, .. var path] && owner == project)
+            if (file.Split('/') is ["src", var owner, .. var path] && projects.Contains(owner))
             {
                 string text = Repository.Read(file);
                 string space = NamespaceLine().Match(text).Groups[1].Value;
@@ -26,16 +29,15 @@ internal static partial class SourceFolders
         return files;
     }
 
-    /// <summary>Lists the uses between the project's own types, each with the two files.</summary>
-    public static IEnumerable<(string From, string To, UsedMember Use)> UsesIn(string project)
+    /// <summary>Lists the uses between the projects' own types, each with the two files.</summary>
+    public static IEnumerable<(string From, string To, UsedMember Use)> UsesIn(params string[] projects)
     {
-        Dictionary<string, string> files = Of(project);
-        using CompiledUses uses = new(Assembly.Load(project).Location);
+        Dictionary<string, string> files = Of(projects);
         return
         [
-            .. from use in uses.All()
+            .. from use in CompiledUses.In(projects)
                let user = files.GetValueOrDefault(use.User.Split('`')[0])
-               let target = files.GetValueOrDefault(use.Target.Split('`')[0])
+               let target = files.GetValueOrDefault(use.Target.Split('`', '+')[0])
                where user is not null && target is not null
                select (user, target, use),
         ];

@@ -71,8 +71,7 @@ public sealed class SteppedCodeTests
     [Fact]
     public void Stepped_code_uses_nothing_that_a_simulator_can_not_own()
     {
-        using CompiledUses uses = new(typeof(ReplicationException).Assembly.Location);
-        UsedMember[] stepped = [.. uses.All().Where(IsStepped)];
+        UsedMember[] stepped = [.. CompiledUses.In(SourceFolders.CoreAndEngine).Where(IsStepped)];
 
         Assert.True(
             stepped.Length > 100, $"Only {stepped.Length} uses were found in stepped code: the rule looks at nothing.");
@@ -86,12 +85,9 @@ public sealed class SteppedCodeTests
     [Fact]
     public void No_loop_of_stepped_code_or_of_the_core_follows_the_order_of_a_hash_table()
     {
-        using CompiledUses package = new(typeof(ReplicationException).Assembly.Location);
-        using CompiledUses core = new(typeof(Replication.Raft.RaftConfig).Assembly.Location);
-
         Repository.AssertNone(
-            package.All().Where(IsStepped).Concat(core.All()).Where(IsHashOrdered)
-                .Select(u => u.ToString()).Distinct(StringComparer.Ordinal),
+            CompiledUses.In(SourceFolders.CoreAndEngine).Where(IsStepped).Concat(CompiledUses.In("Replication.Raft"))
+                .Where(IsHashOrdered).Select(u => u.ToString()).Distinct(StringComparer.Ordinal),
             "The order of a Dictionary or HashSet is no promise. Loop over a list, an array or a sorted collection.");
     }
 

@@ -10,6 +10,7 @@ public sealed class PublicSurfaceTests
 
     [Theory]
     [InlineData("Replication.Raft")]
+    [InlineData("Replication.Core")]
     [InlineData("Replication")]
     [InlineData("Replication.Client")]
     public void No_vendors_type_stands_in_a_public_signature(string package)

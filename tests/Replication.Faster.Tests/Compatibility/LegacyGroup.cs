@@ -1,5 +1,6 @@
 using System.Buffers.Binary;
 using Replication.Hosting;
+using Replication.Primitives;
 using Replication.Storage.Engine;
 using Replication.Storage.Files;
 using Replication.Storage.Manifests;

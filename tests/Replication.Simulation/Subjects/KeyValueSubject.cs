@@ -3,6 +3,7 @@ using Replication.Hosting;
 using Replication.Kv;
 using Replication.Kv.Duties;
 using Replication.Kv.Machine;
+using Replication.Primitives;
 using Replication.Raft.Primitives;
 using Replication.Sessions;
 using Replication.Simulation.Revisions;

@@ -140,7 +140,7 @@ public sealed class ResendTests
     public void A_repeated_result_waits_for_the_requested_copies()
     {
         _cluster.Isolate(Third);
-        Write write = Start("a", rule: WriteDurability.AllVoters);
+        Write write = Start("a", rule: CopyRules.AllVoters);
         _cluster.RunFor(0.1);
         _cluster.Disconnected(_follower.Id);
         _cluster.RunFor(2);

@@ -14,7 +14,8 @@ public sealed class PackagedAppHost : IAsyncLifetime
 
     public async ValueTask InitializeAsync()
     {
-        await _feed.PackAsync(["Replication.Raft", "Replication", "Replication.Client", "Replication.Aspire.Hosting"]);
+        await _feed.PackAsync(
+            ["Replication.Raft", "Replication.Core", "Replication.Client", "Replication.Aspire.Hosting"]);
         string aspire = typeof(DistributedApplication).Assembly.GetName().Version!.ToString(3);
         Write(
             "Shop.AppHost", "AppHost.cs.txt", "Microsoft.NET.Sdk", "Replication.Aspire.Hosting",

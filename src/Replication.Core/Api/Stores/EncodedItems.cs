@@ -1,7 +1,7 @@
 using System.Buffers;
 using Replication.Codecs;
+using Replication.Primitives;
 using Replication.Raft.Primitives;
-using Replication.Storage.Engine;
 
 namespace Replication;
 

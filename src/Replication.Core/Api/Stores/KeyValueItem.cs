@@ -1,7 +1,7 @@
 using Replication.Hosting;
 using Replication.Kv.Leases;
+using Replication.Primitives;
 using Replication.Raft.Primitives;
-using Replication.Storage.Engine;
 
 namespace Replication;
 

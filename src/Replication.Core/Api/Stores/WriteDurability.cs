@@ -20,14 +20,10 @@ public readonly record struct WriteDurability
     public static WriteDurability Quorum => default;
 
     /// <summary>Gets the level that requires every voter that holds data.</summary>
-    public static WriteDurability All => new(AllVoters);
+    public static WriteDurability All => new(CopyRules.AllVoters);
 
     /// <summary>Gets the level that suffices if the other cluster does not confirm a GeoAcked write; or null.</summary>
     public WriteDurability? Fallback => HasFallback ? new(Rule) : null;
-
-    /// <summary>Gets the rule that stands for every voter with data, whoever those are when the leader responds.
-    /// </summary>
-    internal static CopyRule AllVoters { get; } = new(Membership.MembersMax, Membership.MembersMax);
 
     /// <summary>Gets the copies that this cluster must have. For a GeoAcked write, they are its fallback's.</summary>
     internal CopyRule? Rule { get; }

@@ -127,7 +127,7 @@ internal sealed record BackupEncryption(string KeyId, byte[] WrappedKey, byte[] 
 
 internal sealed record ParentBackup(int Number, long Id);
 
-/// <summary>A group's data. Joined, the files are a snapshot's state, or <see cref="ChangeFrames"/>.</summary>
+/// <summary>A group's data. Joined, the files are a snapshot's state, or <c>ChangeFrames</c>.</summary>
 internal sealed record GroupCopy(GroupState State, bool IsIncremental, DataFile[] Files);
 
 /// <summary>A data file, with the size and the checksum of its stored bytes.</summary>

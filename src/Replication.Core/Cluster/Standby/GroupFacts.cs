@@ -19,10 +19,10 @@ internal sealed record GroupFacts(long Stamp, string Name, PeerState State)
     /// <inheritdoc cref="GeoState.LeaseTerms"/>
     public long LeaseTerms { get; init; }
 
-    /// <inheritdoc cref="GroupHead.HasData"/>
+    /// <summary>Gets whether the group holds a whole state, which a new standby does not.</summary>
     public bool HasData { get; init; }
 
-    /// <inheritdoc cref="GroupHead.IsWritten"/>
+    /// <summary>Gets whether anything was ever written.</summary>
     public bool IsWritten { get; init; }
 
     /// <summary>Gets whether it is a primary with nothing that it may not lose by becoming a standby.</summary>

@@ -129,7 +129,7 @@ internal sealed record ListedStore(string Name, GroupKind Kind, int? Partitions 
 internal sealed record CopyGap(ListedStore Store, string Reason)
 {
     /// <summary>Gets whether the standby has the copy of another store under its name, which a failover must not
-    /// serve. Needs <see cref="Levels.Feature.KeptCopies"/>.</summary>
+    /// serve. Needs <c>Feature.KeptCopies</c>.</summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public bool IsReplaced { get; init; }
 }

@@ -181,12 +181,12 @@ internal sealed record LinkPosition(
     [JsonPropertyName("FirstKept")]
     public long? FirstKept { get; init; }
 
-    /// <summary>Gets the <see cref="GroupHead.SettingsAt"/> this position in a snapshot, and in a stream of changes if
+    /// <summary>Gets the <c>GroupHead.SettingsAt</c> this position in a snapshot, and in a stream of changes if
     /// they differ from the last ones sent.</summary>
     [JsonPropertyName("Settings")]
     public byte[]? Settings { get; init; }
 
-    /// <summary>Gets the <see cref="Indexing.ShippedIndexes"/> of a snapshot or a batch; null if it has none.</summary>
+    /// <summary>Gets the <c>ShippedIndexes</c> of a snapshot or a batch; null if it has none.</summary>
     [JsonPropertyName("Indexes")]
     public byte[]? Indexes { get; init; }
 
@@ -195,7 +195,7 @@ internal sealed record LinkPosition(
     public HistorySegment[]? Segments { get; init; }
 
     /// <summary>Gets when a restored copy was backed up, in Unix milliseconds, if the voters agreed on that. Needs
-    /// <see cref="Cluster.Levels.Feature.Downtime"/>.</summary>
+    /// <c>Feature.Downtime</c>.</summary>
     [JsonPropertyName("BackupTime")]
     public long? BackupTime { get; init; }
 

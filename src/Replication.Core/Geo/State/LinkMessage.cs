@@ -6,7 +6,7 @@ using Replication.Primitives;
 namespace Replication.Geo.State;
 
 /// <summary>What a <see cref="LinkMessage"/> asks for. The numbers are part of the wire format. Their order
-/// means nothing: <see cref="LinkCallTraits"/> decides who may call.</summary>
+/// means nothing: <c>LinkCallTraits</c> decides who may call.</summary>
 internal enum LinkCall
 {
     Reply = 0,

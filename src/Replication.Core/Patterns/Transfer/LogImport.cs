@@ -10,7 +10,7 @@ namespace Replication.Patterns.Transfer;
 
 /// <summary>Imports log records in order and once, however often and from however many processes it runs.</summary>
 /// <remarks>Each batch carries an <see cref="ImportMark"/>, and requires the position up to which the log was searched
-/// for marks. Ordinary records may come between; see <see cref="Log.Machine.ImportBatch"/>. While none do, an
+/// for marks. Ordinary records may come between; see <c>ImportBatch</c>. While none do, an
 /// <see cref="ImportChain"/> keeps several batches in flight.</remarks>
 internal sealed class LogImport : Import
 {

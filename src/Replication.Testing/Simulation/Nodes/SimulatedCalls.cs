@@ -66,7 +66,7 @@ internal sealed class SimulatedProposal(GroupReplica replica, ulong payloadHash,
 
     private void CheckCopies(ClusterOracle oracle)
     {
-        bool isAll = WriteDurability.AllVoters.Equals(asked);
+        bool isAll = CopyRules.AllVoters.Equals(asked);
         oracle.Witnesses.Acknowledged(_completion.Id, _completion.DataCopies, isAll ? null : asked);
         if (isAll)
         {

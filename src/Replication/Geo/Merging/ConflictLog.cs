@@ -1,5 +1,6 @@
 using Replication.Codecs;
 using Replication.Kv.History;
+using Replication.Primitives;
 using Replication.Storage.Engine;
 using Replication.Storage.Engine.Snapshots;
 

@@ -2,6 +2,7 @@ using System.Buffers;
 using Replication.Geo.State;
 using Replication.Hosting;
 using Replication.Kv.History;
+using Replication.Primitives;
 using Replication.Storage.Engine;
 using Replication.Storage.Engine.Snapshots;
 using Replication.Storage.Tables;

@@ -20,11 +20,11 @@ internal sealed class Acknowledgements(RaftView raft, Func<Proposal, bool> mayAc
     public Instant? OldestArrivedAt => IsEmpty ? null : _held[0].Proposal.ArrivedAt;
 
     /// <summary>Gets what a write must ask for to meet both its own rule and a commit rule.</summary>
-    /// <remarks><see cref="WriteDurability.AllVoters"/> stays as it is, and so does a rule whose regions would be too
+    /// <remarks><see cref="CopyRules.AllVoters"/> stays as it is, and so does a rule whose regions would be too
     /// many.</remarks>
     public static CopyRule? Combine(CopyRule? asked, CopyRule? commitRule)
     {
-        if (asked is null || commitRule is null || WriteDurability.AllVoters.Equals(asked))
+        if (asked is null || commitRule is null || CopyRules.AllVoters.Equals(asked))
         {
             return asked ?? commitRule;
         }
@@ -39,7 +39,7 @@ internal sealed class Acknowledgements(RaftView raft, Func<Proposal, bool> mayAc
     public int DataCopies(LogId id) => raft.DataCopies(id.Index);
 
     public bool CanMeet(CopyRule? rule) =>
-        rule is null || WriteDurability.AllVoters.Equals(rule) || rule.Obstacle(raft.Status.Membership.Members) is null;
+        rule is null || CopyRules.AllVoters.Equals(rule) || rule.Obstacle(raft.Status.Membership.Members) is null;
 
     /// <summary>Answers, now or later.</summary>
     /// <param name="proposal">The proposal.</param>
@@ -97,7 +97,7 @@ internal sealed class Acknowledgements(RaftView raft, Func<Proposal, bool> mayAc
         mayAcknowledge(proposal) ? completion : new() { Outcome = WriteOutcome.Indeterminate, Id = completion.Id });
 
     // The leader's own copy is durable, because it has applied the entry.
-    private bool IsMet(CopyRule rule, LogIndex index) => WriteDurability.AllVoters.Equals(rule)
+    private bool IsMet(CopyRule rule, LogIndex index) => CopyRules.AllVoters.Equals(rule)
         ? raft.IsLeader
             && raft.Peers.All(peer => peer.MatchIndex >= index || !raft.Status.Membership.MayLead(peer.Peer))
         : raft.CopiedTo(rule) >= index;

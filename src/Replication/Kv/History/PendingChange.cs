@@ -1,3 +1,4 @@
+using Replication.Primitives;
 using Replication.Storage.Engine;
 
 namespace Replication.Kv.History;

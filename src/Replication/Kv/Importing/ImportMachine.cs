@@ -5,6 +5,7 @@ using Replication.Kv.EtcdMode;
 using Replication.Kv.History;
 using Replication.Kv.Indexes;
 using Replication.Kv.Leases;
+using Replication.Primitives;
 using Replication.Raft.Primitives;
 using Replication.StateMachines;
 using Replication.Storage.Engine;

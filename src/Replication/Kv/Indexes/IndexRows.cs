@@ -1,6 +1,7 @@
 using Replication.Hosting;
 using Replication.Indexing;
 using Replication.Kv.History;
+using Replication.Primitives;
 using Replication.Storage.Engine;
 using Replication.Storage.Engine.Snapshots;
 

@@ -8,6 +8,7 @@ using Replication.Kv.History;
 using Replication.Kv.Indexes;
 using Replication.Kv.Leases;
 using Replication.Kv.Machine;
+using Replication.Primitives;
 using Replication.Raft.Primitives;
 using Replication.StateMachines;
 using Replication.Storage.Engine;

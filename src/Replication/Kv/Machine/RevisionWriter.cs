@@ -4,6 +4,7 @@ using Replication.Kv.History;
 using Replication.Kv.Indexes;
 using Replication.Kv.Leases;
 using Replication.Kv.Links;
+using Replication.Primitives;
 using Replication.StateMachines;
 using Replication.Storage.Engine;
 

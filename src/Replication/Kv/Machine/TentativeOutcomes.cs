@@ -1,4 +1,5 @@
 using Replication.Kv.History;
+using Replication.Primitives;
 using Replication.Raft.Primitives;
 using Replication.StateMachines;
 using Replication.Storage.Engine;

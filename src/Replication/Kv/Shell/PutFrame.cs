@@ -5,7 +5,7 @@ using Replication.Sessions;
 namespace Replication.Kv.Shell;
 
 /// <summary>Independent puts to the local replica of a store, which are submitted and awaited once. Each ends as
-/// <see cref="KeyValueStore.TryPutAsync"/> would. Not thread-safe.</summary>
+/// <c>TryPutAsync</c> would. Not thread-safe.</summary>
 internal sealed class PutFrame(KeyValueStore store, StoreWriter writer, ProposalFrame writes)
 {
     private readonly long _startedAt = store.Requests.Timestamp();

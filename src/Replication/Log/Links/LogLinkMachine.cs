@@ -1,6 +1,7 @@
 using Replication.Cluster.Levels;
 using Replication.Geo.State;
 using Replication.Log.Machine;
+using Replication.Primitives;
 using Replication.StateMachines;
 using Replication.Storage.Engine;
 

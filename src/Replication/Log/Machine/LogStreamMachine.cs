@@ -1,5 +1,6 @@
 using Replication.Cluster.Levels;
 using Replication.Log.Links;
+using Replication.Primitives;
 using Replication.StateMachines;
 using Replication.Storage.Engine;
 using Replication.Storage.Engine.Snapshots;

@@ -56,7 +56,7 @@ public sealed class ReplicatedStateMachine<TMachine>
 
     /// <summary>Proposes a command, and waits until it is committed and applied.</summary>
     /// <param name="command">Its bytes, 0 to <see cref="CommandBytesMax"/>; copied before the call returns.</param>
-    /// <param name="request">Makes a retry exactly-once; see <see cref="OpenSessionAsync"/>.</param>
+    /// <param name="request">Makes a retry exactly-once; see <c>OpenSessionAsync</c>.</param>
     /// <param name="cancellationToken">Throws <see cref="OperationCanceledException"/> until the command is queued.
     /// After that, it ends the wait as Indeterminate.</param>
     /// <returns>What <see cref="IStateMachine.Apply"/> returned.</returns>

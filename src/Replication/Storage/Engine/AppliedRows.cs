@@ -1,5 +1,6 @@
 using Replication.Errors;
 using Replication.Hosting;
+using Replication.Primitives;
 using Replication.Storage.Engine.Checkpoints;
 using Replication.Storage.Engine.Snapshots;
 using Replication.Storage.Engine.Spilling;

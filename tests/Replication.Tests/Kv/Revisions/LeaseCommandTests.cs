@@ -5,6 +5,7 @@ using Replication.Kv.History;
 using Replication.Kv.Leases;
 using Replication.Kv.Machine;
 using Replication.Kv.Transactions;
+using Replication.Primitives;
 using Replication.Storage.Engine;
 using Replication.Tests.StateMachines;
 using static Replication.Kv.Machine.StoreCommandKind;

@@ -41,7 +41,7 @@ internal static class PackagedClientChecks
         JsonNode config = JsonNode.Parse(File.ReadAllText(Path.ChangeExtension(program, "runtimeconfig.json")))!;
         Assert.Equal("Microsoft.NETCore.App", (string?)config["runtimeOptions"]!["framework"]?["name"]);
         Assert.DoesNotMatch(
-            @"AspNetCore|Yaml|IdentityModel|Replication\.Grpc",
+            @"AspNetCore|Yaml|IdentityModel|LZ4|Replication\.(Grpc|dll)",
             File.ReadAllText(Path.ChangeExtension(program, "deps.json")));
     }
 }

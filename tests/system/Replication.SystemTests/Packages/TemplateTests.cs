@@ -19,7 +19,7 @@ public sealed class TemplateTests : IDisposable
     [Fact]
     public async Task Three_commands_store_an_order_and_the_created_tests_pass()
     {
-        await InstallAsync("Raft", "", "Access", "Client", "Grpc", "Faster", "AspNetCore");
+        await InstallAsync("Raft", "Core", "", "Access", "Client", "Grpc", "Faster", "AspNetCore");
         string folder = await CreateAsync("Acme.my-shop 2", "--packages", $"../{Feed}");
 
         string url = $"http://127.0.0.1:{FreePorts.Take(1)[0]}";

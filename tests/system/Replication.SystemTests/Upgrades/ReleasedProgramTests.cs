@@ -14,6 +14,7 @@ public sealed class ReleasedProgramTests
             <Reference Include="{libraries}/Replication.dll;{libraries}/Replication.AspNetCore.dll" />
             <Reference Include="{libraries}/Replication.Access.dll;{libraries}/Replication.Client.dll" />
             <Reference Include="{libraries}/Replication.Grpc.dll;{libraries}/Replication.Raft.dll" />
+            <Reference Include="{libraries}/Replication.Core.dll" />
             """);
         string program = await ScratchProject.BuildAsync(project);
 

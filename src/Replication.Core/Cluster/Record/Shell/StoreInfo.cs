@@ -4,7 +4,7 @@ using Replication.Storage.Identity;
 
 namespace Replication.Hosting;
 
-/// <summary>A store or log, as <see cref="ReplicaHost.ListStoresAsync"/> shows it.</summary>
+/// <summary>A store or log, as <c>ListStoresAsync</c> shows it.</summary>
 /// <param name="Name">Its name.</param>
 /// <param name="Kind">Whether it is a store or a log.</param>
 /// <param name="Id">Its group id, or that of its first partition. A name that is created again gets another.</param>

@@ -4,7 +4,7 @@ using Replication.Storage.Identity;
 namespace Replication.Hosting;
 
 /// <summary>How a store or log is spread over the cluster's nodes. The default is one group on every node.
-/// Only <see cref="Replicas"/> can change later, with <see cref="ReplicaHost.UpdateStoreAsync"/>.</summary>
+/// Only <see cref="Replicas"/> can change later, with <c>UpdateStoreAsync</c>.</summary>
 public sealed record StoreLayout
 {
     internal const int DefaultReplicas = 3;

@@ -1,5 +1,6 @@
 using System.Buffers.Binary;
 using Replication.Hosting;
+using Replication.Primitives;
 using Replication.Storage.Engine.Snapshots;
 
 namespace Replication.Storage.Engine.States;

@@ -1,4 +1,5 @@
 using Replication.Hosting;
+using Replication.Primitives;
 using Replication.StateMachines;
 using Replication.Storage.Caching;
 using Replication.Storage.Engine;

@@ -1,3 +1,4 @@
+using Replication.Primitives;
 using Replication.Storage.Engine;
 using Replication.Testing.Simulation.Randomness;
 
