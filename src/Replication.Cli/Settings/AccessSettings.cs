@@ -20,11 +20,4 @@ internal static class AccessSettings
             throw new NodeException(ExitCode.BadSetting, $"--audit-log {log} is not hosted. Add it to --logs.");
         }
     }
-
-    public static void Copy(Grpc.AccessOptions from, Grpc.AccessOptions to)
-    {
-        (to.PolicyFile, to.AuditLog) = (from.PolicyFile, from.AuditLog);
-        (to.TokenKeysFile, to.TokenAuthority) = (from.TokenKeysFile, from.TokenAuthority);
-        (to.TokenIssuer, to.TokenAudience) = (from.TokenIssuer, from.TokenAudience);
-    }
 }

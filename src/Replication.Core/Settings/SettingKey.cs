@@ -63,7 +63,8 @@ internal sealed record SettingKey(string Path, string? Value, IReadOnlyList<Sett
         }
         catch (Exception error) when (error is FormatException or ArgumentException)
         {
-            throw Source.Invalid(this, error.Message.TrimEnd('.'), error);
+            // A parser's error adds nothing, and as the innermost exception it would hide the key.
+            throw Source.Invalid(this, error.Message.TrimEnd('.'), error as ArgumentException);
         }
     }
 

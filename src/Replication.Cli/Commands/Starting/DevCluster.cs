@@ -28,6 +28,9 @@ internal sealed class DevCluster(string path, Uri[] addresses, NodeSettings shar
     private readonly List<ReplicaHost> _hosts = [];
     private readonly ClusterMember[] _members = [.. addresses.Select((a, i) => new ClusterMember(new(i + 1), a))];
 
+    /// <summary>Gets what creates a copy of the shared settings for each node.</summary>
+    public required Func<NodeSettings> ReadSettings { get; init; }
+
     public Action<ReplicaHost, GrpcTransport>? NodeStarted { get; init; }
 
     public List<EtcdServer> EtcdServers { get; } = [];
@@ -117,17 +120,11 @@ internal sealed class DevCluster(string path, Uri[] addresses, NodeSettings shar
 
     private async Task StartNodeAsync(ClusterMember self, CancellationToken stop)
     {
-        NodeSettings settings = new()
-        {
-            Stores = shared.Stores,
-            Logs = shared.Logs,
-            Host = { ClusterId = ClusterId, NodeId = self.NodeId, KeyWrapper = shared.Host.Keys },
-            Network = { Listen = new IPEndPoint(IPAddress.Loopback, self.Address.Port) },
-        };
-        settings.Host.LeaseDuration = shared.Host.LeaseDuration;
-        settings.Host.StoreDefaults = shared.Host.StoreDefaults;
-        shared.Host.StoreOverrides.ToList().ForEach(settings.Host.StoreOverrides.Add);
-        AccessSettings.Copy(shared.Network.Access, settings.Network.Access);
+        // The nodes share the keys that were loaded once.
+        NodeSettings settings = ReadSettings();
+        (settings.Host.EncryptionKey, settings.Host.KeyWrapper) = (null, shared.Host.Keys);
+        (settings.Host.ClusterId, settings.Host.NodeId) = (ClusterId, self.NodeId);
+        settings.Network.Listen = new IPEndPoint(IPAddress.Loopback, self.Address.Port);
 
         // The stored addresses are those of the first run, which may have had another --port.
         foreach (ClusterMember member in _members)

@@ -50,6 +50,7 @@ internal static class DevCommand
         settings.Etcd.Metrics = operations.ServeMetricsAsync;
         await using DevCluster cluster = new(settings.DataDirectory, addresses, settings, loggers)
         {
+            ReadSettings = () => SettingSources.ReadCommandLine(parsed),
             NodeStarted = operations.Attach,
         };
         try

@@ -275,7 +275,7 @@ public sealed class ReplicaHostOptions
     public KeyValueLimits KeyValue { get; } = new();
 
     /// <summary>Gets the settings of the key-value stores that have no entry in <see cref="StoreOverrides"/>.</summary>
-    public KeyValueStoreOptions StoreDefaults { get; internal set; } = new();
+    public KeyValueStoreOptions StoreDefaults { get; } = new();
 
     /// <summary>Gets the settings of single stores, by name. An entry replaces all of <see cref="StoreDefaults"/>.
     /// </summary>
