@@ -2,7 +2,7 @@ using System.Text.RegularExpressions;
 
 namespace Replication.Architecture.Tests.Layers;
 
-/// <summary>Folders stay small, and a namespace tells where its types are.</summary>
+/// <summary>Folders stay small, and an internal namespace tells where its types are.</summary>
 public sealed partial class LayoutTests
 {
     private const int MaxFiles = 32;
@@ -16,12 +16,12 @@ public sealed partial class LayoutTests
         Folders.Where(folder => folder.Count() > MaxFiles).Select(folder => $"{folder.Key}: {folder.Count()}"),
         "Group them by topic.");
 
-    // The exceptions hold types from several released namespaces.
+    // ManualSurfaceTests checks the public namespaces. The excepted folders hold types of several topics.
     [Fact]
-    public void A_namespace_is_a_folder_or_that_of_a_public_type_beside_it() => Repository.AssertNone(
+    public void An_internal_namespace_follows_its_folder() => Repository.AssertNone(
         Folders.Where(folder => folder.Key is not ("Replication/Revisions" or "Replication.Core/Revisions"
             or "Replication.Core/Registration" or "Replication.Client/Registration")).SelectMany(Misplaced),
-        "Move the file or rename its namespace. A public type keeps its namespace.");
+        "Move the file or rename its namespace.");
 
     private static IEnumerable<string> Misplaced(IGrouping<string, string> folder)
     {
@@ -29,14 +29,17 @@ public sealed partial class LayoutTests
             .Replace("Replication.AspNetCore", "Replication", StringComparison.Ordinal) // Its RootNamespace.
             .Replace("Replication.Core", "Replication", StringComparison.Ordinal)
             .Replace("Replication.Client", "Replication.Grpc", StringComparison.Ordinal);
-        HashSet<string> released =
-            [.. folder.Where(file => PublicType().IsMatch(Repository.Read(file))).Select(SpaceOf)];
+        ILookup<bool, string> byPublic = folder.ToLookup(file => PublicType().IsMatch(Repository.Read(file)));
+        bool hasApplicationTypes = byPublic[true].Any(file => SpaceOf(file) == "Replication");
 
-        // A subfolder may only group files, and then has no namespace of its own.
-        return from file in folder
+        // A subfolder may only group files, and then has no namespace of its own. The root namespace is for
+        // application types and the helpers beside them.
+        return from file in byPublic[false]
                let space = SpaceOf(file)
-               where space != "" && space != path && !released.Contains(space)
-               where space == "Replication" || !path.StartsWith(space + ".", StringComparison.Ordinal)
+               where space != "" && space != path
+               where space == "Replication"
+                   ? !hasApplicationTypes
+                   : !path.StartsWith(space + ".", StringComparison.Ordinal)
                select $"{file} is in namespace {space}, its folder says {path}.";
     }
 

@@ -9,7 +9,8 @@ public sealed class SteppedCodeTests
         "Replication.StateMachines", "Replication.Storage", "Replication.Groups", "Replication.Kv", "Replication.Log",
         "Replication.Geo.State", "Replication.Geo.Merging", "Replication.Cluster.Levels", "Replication.Cluster.Record",
         "Replication.Cluster.Nodes", "Replication.Cluster.Placement",
-        "Replication.Cluster.Standby",
+        "Replication.Cluster.Standby", "Replication.Api.Indexes", "Replication.Api.Logs", "Replication.Api.Stores",
+        "Replication.Indexing", "Replication.Revisions",
     ];
 
     /// <summary>
@@ -22,8 +23,8 @@ public sealed class SteppedCodeTests
         "Replication.Kv.Watching.WatchAlarm", "Replication.Kv.Watching.WatchPump",
         "Replication.Log.ReplicatedLog",
         "Replication.Log.LogProducer", "Replication.Log.LogProducerOptions",
-        "Replication.Log.LogConsumer", "Replication.Log.LogConsumerOptions", "Replication.Log.ILogHandler",
-        "Replication.Log.IConsumerCheckpoint",
+        "Replication.Log.LogConsumer", "Replication.Api.Logs.LogConsumerOptions", "Replication.Api.Logs.ILogHandler",
+        "Replication.Api.Logs.IConsumerCheckpoint", "Replication.Api.Stores.StoreRequest`1",
         "Replication.Sessions.ClientSession", "Replication.Sessions.WriteStamp",
         "Replication.Groups.Resources.RequestMemory", "Replication.Groups.Resources.MemoryLane",
         "Replication.Groups.Resources.MemoryReservation",
@@ -31,7 +32,7 @@ public sealed class SteppedCodeTests
         "Replication.Primitives.BoundedInput",
 
         // They hold or convert a date that the caller gives, and read no clock.
-        "Replication.Log.LogStart", "Replication.Cluster.Standby.StandbyJson",
+        "Replication.Api.Logs.LogStart", "Replication.Cluster.Standby.StandbyJson", "Replication.Indexing.JsonTime",
     ];
 
     // Readers and background work share these. The simulator calls them on one thread, where a lock never waits.
@@ -71,7 +72,7 @@ public sealed class SteppedCodeTests
     [Fact]
     public void Stepped_code_uses_nothing_that_a_simulator_can_not_own()
     {
-        UsedMember[] stepped = [.. CompiledUses.In(SourceFolders.CoreAndEngine).Where(IsStepped)];
+        UsedMember[] stepped = [.. SteppedUses()];
 
         Assert.True(
             stepped.Length > 100, $"Only {stepped.Length} uses were found in stepped code: the rule looks at nothing.");
@@ -86,7 +87,7 @@ public sealed class SteppedCodeTests
     public void No_loop_of_stepped_code_or_of_the_core_follows_the_order_of_a_hash_table()
     {
         Repository.AssertNone(
-            CompiledUses.In(SourceFolders.CoreAndEngine).Where(IsStepped).Concat(CompiledUses.In("Replication.Raft"))
+            SteppedUses().Concat(CompiledUses.In("Replication.Raft"))
                 .Where(IsHashOrdered).Select(u => u.ToString()).Distinct(StringComparer.Ordinal),
             "The order of a Dictionary or HashSet is no promise. Loop over a list, an array or a sorted collection.");
     }
@@ -117,6 +118,25 @@ public sealed class SteppedCodeTests
         Assert.Equal(isViolation, IsStepped(use) && IsBanned(use));
     }
 
+    // A public namespace does not tell where a type is, so the rules know such a type by its folder.
+    private static IEnumerable<UsedMember> SteppedUses()
+    {
+        Dictionary<string, string> files = SourceFolders.Of(SourceFolders.CoreAndEngine);
+        return CompiledUses.In(SourceFolders.CoreAndEngine).Select(ByFolder).Where(IsStepped);
+
+        UsedMember ByFolder(UsedMember use)
+        {
+            if (use.UserNamespace is not ("Replication" or "Replication.Hosting")
+                || !files.TryGetValue(use.User.Split('`')[0], out string? file))
+            {
+                return use;
+            }
+
+            string space = string.Join('.', file.Split('/')[..^1].Prepend("Replication"));
+            return use with { UserNamespace = space, User = space + use.User[use.UserNamespace.Length..] };
+        }
+    }
+
     private static bool IsStepped(UsedMember use) =>
         Stepped.Any(s => use.UserNamespace == s || use.UserNamespace.StartsWith(s + ".", StringComparison.Ordinal))
         && !use.UserNamespace.Split('.').Contains("Shell")
@@ -128,7 +148,8 @@ public sealed class SteppedCodeTests
         bool isFileSystem = use.UserNamespace == "Replication.Storage.Files"
             && (use.TargetNamespace == "System.IO"
                 || use.Target.StartsWith("System.Threading.Lock", StringComparison.Ordinal));
-        bool isDeadline = use.UserNamespace.StartsWith("Replication.Kv", StringComparison.Ordinal)
+        bool isDeadline = (use.UserNamespace.StartsWith("Replication.Kv", StringComparison.Ordinal)
+                || use.UserNamespace == "Replication.Api.Stores")
             && use.Target == "System.DateTimeOffset" && DeadlineMembers.Contains(use.TargetMember);
         bool isEngineLock = use.Target.StartsWith("System.Threading.Lock", StringComparison.Ordinal)
             && LockingTypes.Any(type => use.User.StartsWith(type, StringComparison.Ordinal));

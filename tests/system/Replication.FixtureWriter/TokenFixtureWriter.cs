@@ -43,7 +43,7 @@ internal static class TokenFixtureWriter
 #if STREAMS
         await cluster.WriteAsync("log", 1, bytes: 1);
         await Wait.UntilAsync(async () => (await host.ReplicatedLog("log").GetInfoAsync()).HistoryId != 0);
-        tokens["cursor"] = $"{await host.ReplicatedLog("log").SeekAsync(Log.LogStart.End)}";
+        tokens["cursor"] = $"{await host.ReplicatedLog("log").SeekAsync(LogStart.End)}";
         await cluster.WriteAsync("log", 2, bytes: 1);
 #endif
 #if COLLECTIONS
