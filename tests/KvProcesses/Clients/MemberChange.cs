@@ -1,6 +1,6 @@
 using System.Diagnostics;
 using KvProcesses.Processes;
-using Replication.Errors;
+using Replication;
 using Replication.Hosting;
 using Replication.Raft.Primitives;
 using Replication.Storage.Identity;
