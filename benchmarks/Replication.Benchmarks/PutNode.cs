@@ -6,15 +6,10 @@ using Replication.Groups.Scheduling;
 using Replication.Hosting;
 using Replication.Kv.Machine;
 using Replication.Raft;
-using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.StateMachines;
 using Replication.Storage.Engine;
-using Replication.Storage.Files;
-using Replication.Storage.Identity;
-using Replication.Storage.Records;
 using Replication.Storage.Wal;
-using Replication.Transport;
 
 namespace Replication.Benchmarks;
 

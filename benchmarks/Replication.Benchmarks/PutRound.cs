@@ -1,11 +1,8 @@
 using Replication.Codecs;
 using Replication.Groups.Proposals;
 using Replication.Groups.Shell;
-using Replication.Kv;
 using Replication.Kv.Machine;
-using Replication.Primitives;
 using Replication.Raft;
-using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 
 namespace Replication.Benchmarks;

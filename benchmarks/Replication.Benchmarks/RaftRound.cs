@@ -1,6 +1,4 @@
 using Replication.Raft;
-using Replication.Raft.Inputs;
-using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 
 namespace Replication.Benchmarks;

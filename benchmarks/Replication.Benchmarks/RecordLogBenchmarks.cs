@@ -1,8 +1,6 @@
 using BenchmarkDotNet.Attributes;
 using Replication.Faster;
 using Replication.Hosting;
-using Replication.Storage.Files;
-using Replication.Storage.Records;
 
 namespace Replication.Benchmarks;
 

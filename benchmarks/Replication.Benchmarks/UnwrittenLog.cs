@@ -1,7 +1,5 @@
 using Replication.Hosting;
 using Replication.StateMachines;
-using Replication.Storage.Files;
-using Replication.Storage.Records;
 
 namespace Replication.Benchmarks;
 

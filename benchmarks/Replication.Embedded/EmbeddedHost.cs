@@ -3,8 +3,6 @@ using Replication.Faster;
 using Replication.Grpc;
 using Replication.Hosting;
 using Replication.Raft.Primitives;
-using Replication.Storage.Files;
-using Replication.Storage.Identity;
 
 namespace Replication.Embedded;
 

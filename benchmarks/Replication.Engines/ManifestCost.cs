@@ -4,7 +4,6 @@ using Replication.Hosting;
 using Replication.Storage.Caching;
 using Replication.Storage.Compaction;
 using Replication.Storage.Engine;
-using Replication.Storage.Files;
 using Replication.Storage.Manifests;
 using Replication.Storage.Tables;
 

@@ -2,7 +2,6 @@ using System.Globalization;
 using Npgsql;
 using Replication.Federation;
 using Replication.Federation.PostgreSql;
-using Replication.Kv;
 
 namespace Replication.FederatedReads;
 

@@ -3,7 +3,6 @@ using System.Diagnostics;
 using System.Globalization;
 using KvProcesses.Clients;
 using KvProcesses.Processes;
-using Replication.Errors;
 using Replication.TestSupport;
 using Replication.Tooling;
 

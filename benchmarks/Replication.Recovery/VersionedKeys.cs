@@ -3,8 +3,6 @@ using System.Globalization;
 using System.Text;
 using KvProcesses.Clients;
 using KvProcesses.Workloads;
-using Replication.Kv;
-using Replication.Primitives;
 
 namespace Replication.Recovery;
 

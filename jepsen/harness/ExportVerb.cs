@@ -1,7 +1,6 @@
 using System.CommandLine;
 using Harness.Histories;
 using Replication.Testing.Checkers;
-using Replication.Testing.Histories;
 using Replication.Tooling;
 
 namespace Harness;

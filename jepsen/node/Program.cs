@@ -2,12 +2,9 @@ using Microsoft.AspNetCore.Builder;
 using Microsoft.Extensions.Logging;
 using Replication;
 using Replication.Cli;
-using Replication.Errors;
 using Replication.Faster;
 using Replication.Grpc;
 using Replication.Hosting;
-using Replication.Storage.Files;
-using Replication.Storage.Identity;
 using ServiceNode;
 
 NodeOptions options;

@@ -1,6 +1,5 @@
 using Microsoft.Extensions.DependencyInjection;
 using Replication;
-using Replication.Kv;
 
 namespace ShopService;
 

@@ -2,7 +2,6 @@ using System.Diagnostics;
 using System.Globalization;
 using System.Text.Json;
 using Replication;
-using Replication.Grpc;
 
 namespace EventSourcing;
 

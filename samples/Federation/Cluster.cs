@@ -1,6 +1,5 @@
 using System.Net;
 using System.Net.NetworkInformation;
-using Replication;
 using Replication.Faster;
 using Replication.Grpc;
 using Replication.Hosting;

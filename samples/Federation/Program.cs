@@ -1,9 +1,7 @@
 using System.Data.Common;
 using FederationSample;
 using Replication;
-using Replication.Errors;
 using Replication.Federation;
-using Replication.Grpc;
 using StackExchange.Redis;
 
 DirectoryInfo root = Directory.CreateTempSubdirectory("federation-");

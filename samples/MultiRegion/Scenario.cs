@@ -2,7 +2,6 @@ using System.Diagnostics;
 using System.Text.Json.Nodes;
 using Replication;
 using Replication.Geo;
-using Replication.Grpc;
 
 namespace MultiRegion;
 

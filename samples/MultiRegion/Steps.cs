@@ -1,7 +1,6 @@
 using System.Diagnostics;
 using System.Net.Sockets;
 using Replication;
-using Replication.Errors;
 
 namespace MultiRegion;
 

@@ -3,7 +3,6 @@ using Grpc.Core;
 using KvProcesses.Processes;
 using QuickStart;
 using Replication;
-using Replication.Errors;
 using Replication.TestSupport;
 using Replication.Tooling;
 

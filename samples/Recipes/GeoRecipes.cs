@@ -1,6 +1,5 @@
 using Replication;
 using Replication.Geo;
-using Replication.Grpc;
 
 namespace Recipes;
 

@@ -1,5 +1,4 @@
 using Replication;
-using Replication.Grpc;
 using Replication.Hosting;
 
 namespace Recipes;

@@ -1,6 +1,5 @@
 using KvProcesses.Processes;
 using Replication;
-using Replication.Errors;
 using Replication.TestSupport;
 using ScaleOut;
 

@@ -1,8 +1,6 @@
 using System.Diagnostics;
 using KvProcesses.Processes;
 using Replication;
-using Replication.Errors;
-using Replication.Grpc;
 using Replication.Hosting;
 using Replication.Raft.Primitives;
 

@@ -3,7 +3,6 @@ using System.Text.Json.Serialization;
 using Microsoft.AspNetCore.Mvc;
 using OpenTelemetry;
 using Replication;
-using Replication.Errors;
 
 var builder = WebApplication.CreateBuilder(args);
 

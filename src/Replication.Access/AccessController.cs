@@ -2,7 +2,6 @@ using System.Runtime.CompilerServices;
 using Microsoft.Extensions.Logging.Abstractions;
 using Replication.Access.Rules;
 using Replication.Access.Yaml;
-using Replication.Kv;
 
 namespace Replication.Access;
 

@@ -3,7 +3,6 @@ using System.Security.Cryptography;
 using System.Text;
 using Replication.Access.Rules;
 using Replication.Access.Yaml;
-using Replication.Kv;
 using Replication.Primitives;
 
 namespace Replication.Access;

@@ -1,8 +1,6 @@
 using Replication.Access.Binding;
 using Replication.Access.Filtering;
 using Replication.Access.Rules;
-using Replication.Kv;
-using Replication.Sessions;
 using static Replication.StoreRequest;
 
 namespace Replication.Access;

@@ -1,6 +1,5 @@
 using System.Globalization;
 using System.Text;
-using Replication.Kv;
 
 namespace Replication.Access;
 

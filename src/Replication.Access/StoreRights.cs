@@ -1,5 +1,4 @@
 using Replication.Access.Rules;
-using Replication.Kv;
 
 namespace Replication.Access;
 

@@ -1,5 +1,3 @@
-using Replication.Errors;
-
 namespace Replication;
 
 /// <summary>The distributed cache has refused an entry because of its quota. The key now has no entry.</summary>

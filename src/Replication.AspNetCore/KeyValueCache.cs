@@ -1,7 +1,6 @@
 using System.Collections.Concurrent;
 using Microsoft.Extensions.Caching.Distributed;
 using Replication.Caching;
-using Replication.Kv;
 using Replication.Stores;
 
 namespace Replication;

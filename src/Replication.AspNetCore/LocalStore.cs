@@ -1,14 +1,7 @@
 using System.Diagnostics;
-using Replication.Encryption;
-using Replication.Errors;
 using Replication.Faster;
 using Replication.Hosting;
-using Replication.Kv;
 using Replication.Lifetime;
-using Replication.Storage.Files;
-using Replication.Storage.Identity;
-using Replication.Storage.Records;
-using Replication.Transport.InMemory;
 
 namespace Replication;
 

@@ -4,7 +4,6 @@ using Microsoft.AspNetCore.DataProtection.KeyManagement.Internal;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Options;
-using Replication.Grpc;
 using Replication.Hosting;
 using Replication.Stores;
 

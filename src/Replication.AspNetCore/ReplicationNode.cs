@@ -1,7 +1,6 @@
 using System.Collections.Concurrent;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
-using Replication.Errors;
 using Replication.Geo;
 using Replication.Geo.State;
 using Replication.Grpc;

@@ -2,8 +2,6 @@ using System.Diagnostics.CodeAnalysis;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
 using Replication.Hosting;
-using Replication.Kv;
-using Replication.Primitives;
 using Replication.Standby;
 using Replication.StateMachines;
 using Replication.Stores;

@@ -1,7 +1,6 @@
 using System.Net;
 using Replication.Grpc;
 using Replication.Hosting;
-using Replication.Storage.Identity;
 
 namespace Replication;
 

@@ -11,8 +11,6 @@ using Replication.Grpc;
 using Replication.Hosting;
 using Replication.Lifetime;
 using Replication.Standby;
-using Replication.Storage.Files;
-using Replication.Storage.Records;
 using Replication.Stores;
 
 namespace Replication;

@@ -2,8 +2,6 @@ using System.Collections.Immutable;
 using Aspire.Hosting.ApplicationModel;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
 using Microsoft.Extensions.Logging;
-using Replication.Errors;
-using Replication.Grpc;
 
 namespace Replication.Aspire.Hosting;
 

@@ -1,8 +1,6 @@
 using System.Text.Json.Nodes;
 using Replication.Cli.Output;
-using Replication.Grpc;
 using Replication.Raft;
-using Replication.Raft.Members;
 
 namespace Replication.Cli;
 

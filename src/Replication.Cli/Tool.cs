@@ -6,7 +6,6 @@ using Replication.Cli.Output;
 using Replication.Cli.Runtime;
 using Replication.Cli.Settings;
 using Replication.Cli.Transfer;
-using Replication.Errors;
 using Replication.Primitives;
 
 namespace Replication.Cli;

@@ -1,5 +1,4 @@
 using Microsoft.Extensions.Configuration;
-using Replication.Parsing;
 using Replication.Settings;
 using static Replication.Parsing.Quantities;
 using static Replication.Parsing.SettingText;

@@ -2,7 +2,6 @@ using Replication.Access;
 using Replication.Grpc.Api;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Remote;
-using Replication.Kv;
 
 namespace Replication;
 

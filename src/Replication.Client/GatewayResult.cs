@@ -1,5 +1,3 @@
-using Replication.Kv;
-
 namespace Replication;
 
 /// <summary>What a gateway read, and from where.</summary>

@@ -1,10 +1,7 @@
 using Microsoft.Extensions.Logging;
-using Replication.Errors;
 using Replication.Geo;
-using Replication.Grpc;
 using Replication.Grpc.Following;
 using Replication.Invoking;
-using Replication.Primitives;
 
 namespace Replication;
 

@@ -1,6 +1,4 @@
-using Replication.Grpc;
 using Replication.Raft;
-using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 
 namespace Replication;

@@ -1,10 +1,8 @@
 using System.Text.Json;
 using Grpc.Core;
-using Replication.Access;
 using Replication.Backup;
 using Replication.Backup.Creating;
 using Replication.Backup.Format;
-using Replication.Cluster.Record.Shell;
 using Replication.Grpc.Api;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Authorization;

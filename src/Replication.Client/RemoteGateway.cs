@@ -3,7 +3,6 @@ using Replication.Grpc.Api.V1;
 using Replication.Grpc.Calls;
 using Replication.Grpc.Gateways;
 using Replication.Grpc.Remote;
-using Replication.Kv;
 
 namespace Replication;
 

@@ -1,4 +1,3 @@
-using Replication.Groups;
 using Replication.Hosting;
 using Replication.Raft.Primitives;
 

@@ -3,7 +3,6 @@ using Replication.Errors;
 using Replication.Grpc.Api;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Remote;
-using Replication.Kv;
 
 namespace Replication;
 

@@ -3,11 +3,7 @@ using Replication.Grpc.Api;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Remote;
 using Replication.Invoking;
-using Replication.Kv;
-using Replication.Log;
 using Replication.Log.Producing.Shell;
-using Replication.Sessions;
-using RequestId = Replication.RequestId;
 
 namespace Replication;
 

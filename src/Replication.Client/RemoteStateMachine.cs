@@ -3,9 +3,6 @@ using Replication.Grpc.Api;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Remote;
 using Replication.Hosting;
-using Replication.Kv;
-using Replication.Sessions;
-using RequestId = Replication.RequestId;
 
 namespace Replication;
 

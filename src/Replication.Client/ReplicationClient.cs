@@ -2,7 +2,6 @@ using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
 using Replication.Backup;
 using Replication.Backup.Creating;
-using Replication.Errors;
 using Replication.Geo;
 using Replication.Grpc;
 using Replication.Grpc.Founding;
@@ -12,7 +11,6 @@ using Replication.Grpc.Wire;
 using Replication.Hosting;
 using Replication.Invoking;
 using Replication.Log.Producing.Shell;
-using Replication.Primitives;
 using Replication.Raft.Primitives;
 
 namespace Replication;

@@ -1,7 +1,6 @@
 using System.Diagnostics.Metrics;
 using System.Net;
 using Replication.Diagnostics;
-using Replication.Errors;
 using Replication.Etcd.Authentication;
 using Replication.Etcd.Calls;
 using Replication.Etcd.Members;

@@ -1,6 +1,5 @@
 using Replication.Faster.Records;
 using Replication.Hosting;
-using Replication.Storage.Files;
 using Replication.Storage.Records;
 
 namespace Replication.Faster;

@@ -1,5 +1,4 @@
 using Npgsql;
-using Replication.Errors;
 
 namespace Replication.Federation.PostgreSql;
 

@@ -1,7 +1,5 @@
 using Npgsql;
-using Replication.Errors;
 using Replication.Federation.Databases;
-using Replication.Kv;
 
 namespace Replication.Federation.PostgreSql;
 

@@ -1,5 +1,4 @@
 using Npgsql;
-using Replication.Errors;
 using Replication.Federation.Databases;
 
 namespace Replication.Federation.PostgreSql;

@@ -1,8 +1,5 @@
-using Replication.Access;
-using Replication.Errors;
 using Replication.Federation.Databases;
 using Replication.Federation.Planning;
-using Replication.Kv;
 using StackExchange.Redis;
 
 namespace Replication.Federation.Redis;

@@ -1,5 +1,3 @@
-using Replication.Access;
-using Replication.Errors;
 using StackExchange.Redis;
 
 namespace Replication.Federation.Redis;

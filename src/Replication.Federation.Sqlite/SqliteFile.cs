@@ -2,7 +2,6 @@ using System.Collections.Concurrent;
 using System.Diagnostics;
 using System.Runtime.CompilerServices;
 using Microsoft.Data.Sqlite;
-using Replication.Errors;
 using SQLitePCL;
 
 namespace Replication.Federation.Sqlite;

@@ -5,7 +5,6 @@ using System.Text.Encodings.Web;
 using System.Text.Json;
 using System.Text.Unicode;
 using Microsoft.Data.Sqlite;
-using Replication.Errors;
 using Replication.Federation.Databases;
 using SQLitePCL;
 

@@ -1,7 +1,5 @@
 using Microsoft.Data.Sqlite;
-using Replication.Errors;
 using Replication.Federation.Databases;
-using Replication.Kv;
 
 namespace Replication.Federation.Sqlite;
 

@@ -1,6 +1,5 @@
 using System.Collections.ObjectModel;
 using Replication.Federation.Planning;
-using Replication.Kv;
 
 namespace Replication.Federation;
 

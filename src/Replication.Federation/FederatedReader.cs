@@ -3,7 +3,6 @@ using Replication.Access;
 using Replication.Federation.Adapters;
 using Replication.Federation.Routing;
 using Replication.Federation.Scanning;
-using Replication.Kv;
 
 namespace Replication.Federation;
 

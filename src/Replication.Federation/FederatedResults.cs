@@ -1,6 +1,3 @@
-using Replication.Errors;
-using Replication.Kv;
-
 namespace Replication.Federation;
 
 /// <summary>The result of reading one key.</summary>

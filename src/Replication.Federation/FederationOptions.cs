@@ -1,6 +1,5 @@
 using Microsoft.Extensions.Logging;
 using Replication.Access;
-using Replication.Kv;
 
 namespace Replication.Federation;
 

@@ -1,5 +1,4 @@
 using Replication.Access;
-using Replication.Kv;
 
 namespace Replication.Federation;
 

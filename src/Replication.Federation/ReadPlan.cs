@@ -1,5 +1,3 @@
-using Replication.Kv;
-
 namespace Replication.Federation;
 
 /// <summary>How a key would be read from one mount.</summary>

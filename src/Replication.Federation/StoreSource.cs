@@ -1,6 +1,5 @@
 using System.Runtime.CompilerServices;
 using Replication.Access;
-using Replication.Kv;
 using Replication.Patterns.Partitioning;
 
 namespace Replication.Federation;

@@ -1,9 +1,6 @@
-using Replication.Access;
-using Replication.Errors;
 using Replication.Federation.Caching;
 using Replication.Federation.Planning;
 using Replication.Federation.Routing;
-using Replication.Kv;
 
 namespace Replication.Federation;
 

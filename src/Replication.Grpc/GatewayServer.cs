@@ -3,7 +3,6 @@ using Microsoft.AspNetCore.Http;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
 using Replication.Access;
-using Replication.Diagnostics;
 using Replication.Grpc.Authorization;
 using Replication.Grpc.Dashboard;
 using Replication.Grpc.Gateways;

@@ -3,7 +3,6 @@ using Microsoft.Extensions.DependencyInjection.Extensions;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
 using Replication.Hosting;
-using Replication.Storage.Identity;
 
 namespace Replication.Grpc;
 

@@ -19,7 +19,6 @@ using Replication.Hosting;
 using Replication.Invoking.Routing;
 using Replication.Raft.Primitives;
 using Replication.Runtime;
-using Replication.Storage.Identity;
 using Replication.Transport;
 
 namespace Replication.Grpc;

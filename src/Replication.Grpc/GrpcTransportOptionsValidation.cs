@@ -1,6 +1,5 @@
 using System.Net;
 using Replication.Hosting;
-using Replication.Storage.Identity;
 
 namespace Replication.Grpc;
 

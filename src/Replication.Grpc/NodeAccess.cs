@@ -1,11 +1,9 @@
 using Microsoft.Extensions.Logging;
-using Replication.Errors;
 using Replication.Grpc.Api;
 using Replication.Grpc.Authorization;
 using Replication.Grpc.Security;
 using Replication.Grpc.Surveys;
 using Replication.Hosting;
-using Replication.Storage.Identity;
 
 namespace Replication.Grpc;
 

@@ -15,7 +15,6 @@ using Replication.Grpc.Serving;
 using Replication.Grpc.Surveys;
 using Replication.Hosting;
 using Replication.Raft.Primitives;
-using Replication.Storage.Identity;
 
 namespace Replication.Grpc;
 

@@ -5,7 +5,6 @@ using Replication.Grpc.Peers;
 using Replication.Grpc.Security;
 using Replication.Hosting;
 using Replication.Raft.Primitives;
-using Replication.Storage.Identity;
 using Replication.Transport;
 
 namespace Replication.Grpc;

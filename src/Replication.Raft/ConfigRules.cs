@@ -1,7 +1,3 @@
-using Replication.Raft.Members;
-using Replication.Raft.Primitives;
-using Replication.Raft.Quorums;
-
 namespace Replication.Raft;
 
 /// <summary>What settings and a recovered state must fulfil.</summary>

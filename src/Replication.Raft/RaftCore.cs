@@ -1,9 +1,7 @@
 using Replication.Raft.Inputs;
 using Replication.Raft.Invariants;
-using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.Raft.Progress;
-using Replication.Raft.Quorums;
 using Replication.Raft.Roles;
 
 namespace Replication.Raft;

@@ -1,5 +1,3 @@
-using Replication.Raft.Primitives;
-
 namespace Replication.Raft;
 
 /// <summary>This node's history in a group whose members may discard their logs once their removal is committed, and

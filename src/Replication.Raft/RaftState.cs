@@ -1,7 +1,6 @@
 using Replication.Raft.Determinism;
 using Replication.Raft.Invariants;
 using Replication.Raft.Log;
-using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.Raft.Progress;
 using Replication.Raft.Quorums;

@@ -1,4 +1,3 @@
-using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 
 namespace Replication.Raft;

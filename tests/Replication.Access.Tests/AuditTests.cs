@@ -1,8 +1,5 @@
 using Microsoft.Extensions.Time.Testing;
-using Replication.Errors;
 using Replication.Hosting;
-using Replication.Kv;
-using Replication.Log;
 
 namespace Replication.Access.Tests;
 

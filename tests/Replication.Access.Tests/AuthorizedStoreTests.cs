@@ -1,5 +1,4 @@
 using System.Reflection;
-using Replication.Kv;
 
 namespace Replication.Access.Tests;
 

@@ -1,6 +1,5 @@
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
-using Replication.Kv;
 using static Replication.Access.AccessRights;
 
 namespace Replication.Access.Tests;

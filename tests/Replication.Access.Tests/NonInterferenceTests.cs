@@ -1,5 +1,4 @@
 using Replication.Hosting;
-using Replication.Kv;
 
 namespace Replication.Access.Tests;
 

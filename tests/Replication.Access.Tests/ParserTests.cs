@@ -1,5 +1,4 @@
 using System.Text.Json.Nodes;
-using Replication.Kv;
 
 namespace Replication.Access.Tests;
 

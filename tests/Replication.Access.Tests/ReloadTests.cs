@@ -1,5 +1,4 @@
 using Microsoft.Extensions.Time.Testing;
-using Replication.Kv;
 
 namespace Replication.Access.Tests;
 

@@ -3,8 +3,6 @@ using Grpc.Core;
 using Grpc.Net.Client;
 using Microsoft.Extensions.Hosting;
 using Replication.Cluster.Levels;
-using Replication.Errors;
-using Replication.Grpc;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Founding;
 using Replication.Grpc.Tests.Security;

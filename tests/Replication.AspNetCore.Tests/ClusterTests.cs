@@ -1,10 +1,6 @@
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
-using Replication.Grpc;
 using Replication.Hosting;
-using Replication.Kv;
-using Replication.Storage.Files;
-using Replication.Storage.Inspection;
 
 namespace Replication.AspNetCore.Tests;
 

@@ -1,5 +1,4 @@
 using Microsoft.Extensions.Time.Testing;
-using Replication.Kv;
 using static Replication.AspNetCore.Tests.Waiting;
 
 namespace Replication.AspNetCore.Tests;

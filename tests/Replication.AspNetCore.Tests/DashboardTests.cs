@@ -8,7 +8,6 @@ using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.IdentityModel.JsonWebTokens;
 using Microsoft.IdentityModel.Tokens;
-using Replication.Grpc;
 using Replication.Grpc.Dashboard;
 using Replication.Grpc.Tests.Security;
 

@@ -7,7 +7,6 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
-using Replication.Grpc;
 using Replication.Stores;
 
 namespace Replication.AspNetCore.Tests;

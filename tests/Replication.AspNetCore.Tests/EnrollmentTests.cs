@@ -2,17 +2,12 @@ using System.Security.Cryptography.X509Certificates;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging.Abstractions;
 using Replication.Cluster.Nodes.Shell;
-using Replication.Encryption;
-using Replication.Errors;
-using Replication.Grpc;
 using Replication.Grpc.Founding;
 using Replication.Grpc.Security;
 using Replication.Grpc.Tests.Security;
 using Replication.Hosting;
 using Replication.Raft;
-using Replication.Raft.Members;
 using Replication.Raft.Primitives;
-using Replication.Storage.Identity;
 
 namespace Replication.AspNetCore.Tests;
 

@@ -1,8 +1,6 @@
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
-using Replication.Grpc;
 using Replication.Hosting;
-using Replication.Storage.Records;
 
 namespace Replication.AspNetCore.Tests;
 

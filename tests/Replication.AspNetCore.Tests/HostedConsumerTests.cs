@@ -2,8 +2,6 @@ using System.Collections.Concurrent;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Replication.Hosting;
-using Replication.Log;
-using Replication.Primitives;
 
 namespace Replication.AspNetCore.Tests;
 

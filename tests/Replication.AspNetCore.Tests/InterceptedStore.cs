@@ -1,7 +1,5 @@
 using System.Collections.Concurrent;
 using System.Runtime.CompilerServices;
-using Replication.Kv;
-using Replication.Primitives;
 
 namespace Replication.AspNetCore.Tests;
 

@@ -1,9 +1,6 @@
 using Microsoft.Extensions.Hosting;
 using Replication.Backup;
-using Replication.Grpc;
 using Replication.Hosting;
-using Replication.Kv;
-using Replication.Storage.Files;
 
 namespace Replication.AspNetCore.Tests;
 

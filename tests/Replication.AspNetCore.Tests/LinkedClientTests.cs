@@ -1,7 +1,4 @@
 using Microsoft.Extensions.Hosting;
-using Replication.Grpc;
-using Replication.Kv;
-using Replication.Primitives;
 
 namespace Replication.AspNetCore.Tests;
 

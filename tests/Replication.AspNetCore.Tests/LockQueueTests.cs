@@ -1,6 +1,3 @@
-using Replication.Errors;
-using Replication.Kv;
-using Replication.Primitives;
 using static Replication.AspNetCore.Tests.Waiting;
 
 namespace Replication.AspNetCore.Tests;

@@ -1,7 +1,6 @@
 using Microsoft.Extensions.Hosting;
 using Recipes.Packages;
 using Recipes.Programs;
-using Replication.Grpc;
 
 namespace Replication.AspNetCore.Tests;
 

@@ -7,10 +7,7 @@ using Replication.Grpc.Founding;
 using Replication.Hosting;
 using Replication.Parsing;
 using Replication.Raft;
-using Replication.Raft.Members;
 using Replication.Raft.Primitives;
-using Replication.Storage.Files;
-using Replication.Storage.Identity;
 
 namespace Replication.AspNetCore.Tests;
 

@@ -2,12 +2,9 @@ using System.Diagnostics;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Time.Testing;
-using Replication.Grpc;
 using Replication.Hosting;
-using Replication.Kv;
 using Replication.Log;
 using Replication.Patterns.Collections;
-using Replication.Primitives;
 
 namespace Replication.AspNetCore.Tests;
 

@@ -1,10 +1,7 @@
 using Microsoft.Extensions.Caching.Distributed;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
-using Replication.Errors;
-using Replication.Grpc;
 using Replication.Hosting;
-using Replication.Primitives;
 
 namespace Replication.AspNetCore.Tests;
 

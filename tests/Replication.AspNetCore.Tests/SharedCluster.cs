@@ -1,8 +1,5 @@
 using Microsoft.Extensions.Hosting;
-using Replication.Grpc;
 using Replication.Hosting;
-using Replication.Kv;
-using Replication.Primitives;
 
 namespace Replication.AspNetCore.Tests;
 

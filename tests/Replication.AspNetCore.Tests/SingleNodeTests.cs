@@ -1,8 +1,6 @@
 using System.Buffers;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
-using Replication.Encryption;
-using Replication.Errors;
 using Replication.Hosting;
 using Replication.StateMachines;
 

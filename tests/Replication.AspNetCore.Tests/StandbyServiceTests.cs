@@ -6,11 +6,7 @@ using Microsoft.Extensions.Caching.Distributed;
 using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
-using Replication.Errors;
 using Replication.Geo;
-using Replication.Grpc;
-using Replication.Kv;
-using Replication.Log;
 
 namespace Replication.AspNetCore.Tests;
 

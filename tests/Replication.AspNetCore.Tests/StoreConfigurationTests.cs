@@ -2,8 +2,6 @@ using System.Collections.Concurrent;
 using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Primitives;
-using Replication.Errors;
-using Replication.Kv;
 
 namespace Replication.AspNetCore.Tests;
 

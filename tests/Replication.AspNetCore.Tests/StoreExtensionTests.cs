@@ -1,7 +1,4 @@
 using Recipes;
-using Replication.Kv;
-using Replication.Primitives;
-using Replication.Sessions;
 using static Replication.AspNetCore.Tests.Waiting;
 
 namespace Replication.AspNetCore.Tests;

@@ -2,8 +2,6 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Time.Testing;
 using Replication.Hosting;
-using Replication.Log;
-using Replication.Primitives;
 
 namespace Replication.AspNetCore.Tests;
 

@@ -1,7 +1,6 @@
 using Replication.Compatibility.Tests.Support;
 using Replication.Compatibility.Tests.Support.Services;
 using Replication.Compatibility.Tests.Support.Situations;
-using Replication.Errors;
 using Replication.Testing.Tests.Conformance.Storage;
 
 namespace Replication.Compatibility.Tests;

@@ -1,9 +1,7 @@
 using Replication.Compatibility.Tests.Support;
 using Replication.Compatibility.Tests.Support.Services;
 using Replication.Compatibility.Tests.Support.Situations;
-using Replication.Errors;
 using Replication.Hosting;
-using Replication.Storage.Inspection;
 
 namespace Replication.Compatibility.Tests;
 

@@ -1,6 +1,5 @@
 using Replication.Compatibility.Tests.Support.Services;
 using Replication.Compatibility.Tests.Support.Situations;
-using Replication.Kv;
 
 namespace Replication.Compatibility.Tests;
 

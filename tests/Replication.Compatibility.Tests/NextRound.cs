@@ -1,6 +1,5 @@
 using Replication.Compatibility.Tests.Support;
 using Replication.Hosting;
-using Replication.Log;
 
 namespace Replication.Compatibility.Tests;
 

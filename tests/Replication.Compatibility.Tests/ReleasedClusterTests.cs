@@ -1,12 +1,6 @@
 using System.Buffers.Binary;
 using Replication.Compatibility.Tests.Support;
-using Replication.Encryption;
-using Replication.Errors;
 using Replication.Hosting;
-using Replication.Kv;
-using Replication.Storage.Files;
-using Replication.Storage.Identity;
-using Replication.Storage.Inspection;
 
 namespace Replication.Compatibility.Tests;
 

@@ -1,8 +1,6 @@
 using Replication.Backup;
 using Replication.Compatibility.Tests.Support;
-using Replication.Encryption;
 using Replication.Hosting;
-using Replication.Kv;
 
 namespace Replication.Compatibility.Tests;
 

@@ -1,7 +1,6 @@
 using Replication.Backup;
 using Replication.Compatibility.Tests.Support;
 using Replication.Compatibility.Tests.Support.Services;
-using Replication.Encryption;
 using Replication.Hosting;
 
 namespace Replication.Compatibility.Tests;

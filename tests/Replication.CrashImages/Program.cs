@@ -3,7 +3,6 @@ using System.Diagnostics;
 using System.Globalization;
 using Replication.CrashImages.Exploring;
 using Replication.CrashImages.Subjects;
-using Replication.Testing.Disks;
 using Replication.Testing.Simulation;
 using Replication.Tooling;
 

@@ -1,6 +1,5 @@
 using System.Runtime.CompilerServices;
 using Microsoft.Extensions.Time.Testing;
-using Replication.Kv;
 using static Replication.Federation.Tests.FakeSource;
 
 namespace Replication.Federation.Tests;

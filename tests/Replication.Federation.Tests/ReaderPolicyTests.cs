@@ -1,5 +1,4 @@
 using Replication.Access;
-using Replication.Kv;
 using static Replication.Federation.Tests.FakeSource;
 
 namespace Replication.Federation.Tests;

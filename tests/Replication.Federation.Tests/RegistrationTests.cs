@@ -9,7 +9,6 @@ using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
 using Replication.Federation.Sqlite;
-using Replication.Kv;
 
 namespace Replication.Federation.Tests;
 

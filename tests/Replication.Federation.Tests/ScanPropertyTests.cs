@@ -1,5 +1,4 @@
 using Microsoft.Extensions.Time.Testing;
-using Replication.Kv;
 using static Replication.Federation.Tests.FakeSource;
 
 namespace Replication.Federation.Tests;

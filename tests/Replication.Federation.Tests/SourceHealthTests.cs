@@ -1,8 +1,6 @@
 using System.Collections.Concurrent;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Time.Testing;
-using Replication.Errors;
-using Replication.Kv;
 using static Replication.Federation.Tests.FakeSource;
 
 namespace Replication.Federation.Tests;

@@ -1,6 +1,5 @@
 using Microsoft.Extensions.Time.Testing;
 using Replication.Access;
-using Replication.Kv;
 using static Replication.Federation.Tests.FakeSource;
 
 namespace Replication.Federation.Tests;

@@ -1,13 +1,9 @@
 using System.Buffers.Binary;
 using System.Globalization;
 using Replication.Hosting;
-using Replication.Primitives;
-using Replication.Raft.Primitives;
 using Replication.StateMachines;
 using Replication.Storage.Engine;
-using Replication.Storage.Files;
 using Replication.Storage.Manifests;
-using Replication.Storage.Records;
 using Replication.Storage.Tables;
 
 namespace Replication.Fuzz;

@@ -4,7 +4,6 @@ using Replication.Grpc.Tests.Peers;
 using Replication.Grpc.Tests.Security;
 using Replication.Hosting;
 using Replication.Raft.Primitives;
-using Replication.Storage.Identity;
 
 namespace Replication.Grpc.Tests;
 

@@ -1,9 +1,7 @@
 using System.Reflection;
 using Replication.Hosting;
-using Replication.Kv;
 using Replication.Kv.Machine;
 using Replication.Simulation.Revisions;
-using Replication.Storage.Engine;
 using Replication.Testing.Checkers;
 using Replication.Testing.Simulation;
 using Replication.Testing.Simulation.Faults;

@@ -3,7 +3,6 @@ using Replication.Raft;
 using Replication.Raft.Primitives;
 using Replication.Simulation.Subjects;
 using Replication.Testing.Checkers;
-using Replication.Testing.Histories;
 using Replication.Testing.Simulation;
 using Replication.Testing.Simulation.Faults;
 using Replication.Testing.Simulation.Invariants;
@@ -11,7 +10,6 @@ using Replication.Testing.Simulation.Nodes;
 using Replication.Testing.Simulation.Probes;
 using Replication.Testing.Simulation.Shrinking;
 using Replication.Testing.Simulation.Workloads;
-using Replication.Transport;
 
 namespace Replication.Simulation.Tests;
 

@@ -1,7 +1,5 @@
 using Replication.Hosting;
 using Replication.Raft.Primitives;
-using Replication.Storage.Identity;
-using Replication.Transport;
 
 namespace Replication.TestSupport;
 

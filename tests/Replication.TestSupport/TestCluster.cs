@@ -6,12 +6,6 @@ using Replication.Geo;
 using Replication.Grpc;
 using Replication.Hosting;
 using Replication.Raft.Primitives;
-using Replication.Storage.Engine;
-using Replication.Storage.Files;
-using Replication.Storage.Identity;
-using Replication.Storage.Records;
-using Replication.Transport;
-using Replication.Transport.InMemory;
 
 namespace Replication.TestSupport;
 

@@ -1,7 +1,5 @@
 using System.Globalization;
 using Replication.Testing.Checkers;
-using Replication.Testing.Checkers.Linearizability;
-using Replication.Testing.Histories;
 using Replication.Testing.Tests.Checkers.Sessions;
 using Replication.Testing.Tests.Histories;
 

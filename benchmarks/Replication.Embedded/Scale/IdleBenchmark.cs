@@ -1,7 +1,5 @@
 using System.Diagnostics;
 using KvProcesses.Processes;
-using Replication.Errors;
-using Replication.Grpc;
 
 namespace Replication.Embedded.Scale;
 

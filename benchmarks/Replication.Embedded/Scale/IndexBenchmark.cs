@@ -2,8 +2,6 @@ using System.Diagnostics;
 using System.Text;
 using KvProcesses.Processes;
 using KvProcesses.Workloads;
-using Replication.Grpc;
-using Replication.Kv;
 
 namespace Replication.Embedded.Scale;
 

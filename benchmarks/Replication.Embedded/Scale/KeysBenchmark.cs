@@ -1,7 +1,4 @@
 using System.Diagnostics;
-using Replication.Grpc;
-using Replication.Kv;
-using Replication.Primitives;
 using static Replication.Embedded.Scale.ScaleData;
 
 namespace Replication.Embedded.Scale;

@@ -2,8 +2,6 @@ using System.Diagnostics;
 using KvProcesses.Processes;
 using Replication.Cli.Runtime;
 using Replication.Hosting;
-using Replication.Log;
-using Replication.Primitives;
 using Replication.TestSupport;
 using static Replication.Embedded.Scale.ScaleData;
 

@@ -1,8 +1,5 @@
 using System.Diagnostics;
 using KvProcesses.Workloads;
-using Replication.Grpc;
-using Replication.Kv;
-using Replication.Primitives;
 using static Replication.Embedded.Scale.ScaleData;
 
 namespace Replication.Embedded.Scale;

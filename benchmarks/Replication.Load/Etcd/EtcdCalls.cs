@@ -1,7 +1,6 @@
 using Google.Protobuf;
 using Grpc.Core;
 using Grpc.Net.Client;
-using Replication.Kv;
 using Replication.Load.Etcd.Api;
 using Replication.Load.Measuring;
 using Replication.Load.Systems;

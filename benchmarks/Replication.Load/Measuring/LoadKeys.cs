@@ -1,5 +1,4 @@
 using System.Text;
-using Replication.Kv;
 using Replication.Load.Systems;
 
 namespace Replication.Load.Measuring;

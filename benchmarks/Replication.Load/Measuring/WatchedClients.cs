@@ -1,4 +1,3 @@
-using Replication.Kv;
 using Replication.Load.Systems;
 
 namespace Replication.Load.Measuring;

@@ -1,6 +1,4 @@
 using System.Diagnostics;
-using Replication.Grpc;
-using Replication.Kv;
 using Replication.Load.Measuring;
 using Replication.Load.Scenarios;
 using Replication.Load.Streams;

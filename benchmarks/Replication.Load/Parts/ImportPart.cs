@@ -3,8 +3,6 @@ using System.Globalization;
 using System.Text;
 using KvProcesses.Clients;
 using KvProcesses.Processes;
-using Replication.Grpc;
-using Replication.Kv;
 using Replication.Load.Streams;
 using Replication.Load.Systems;
 

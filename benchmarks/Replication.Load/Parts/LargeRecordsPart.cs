@@ -1,9 +1,7 @@
 using System.Globalization;
 using Microsoft.Win32.SafeHandles;
-using Replication.Grpc;
 using Replication.Load.Streams;
 using Replication.Load.Systems;
-using Replication.Log;
 
 namespace Replication.Load.Parts;
 

@@ -1,6 +1,4 @@
 using Replication.Geo;
-using Replication.Grpc;
-using Replication.Kv;
 using Replication.Load.Scenarios;
 using Replication.Load.Systems;
 

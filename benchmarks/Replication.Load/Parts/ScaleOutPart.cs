@@ -1,11 +1,8 @@
 using System.Diagnostics;
 using System.Text;
 using KvProcesses.Processes;
-using Replication.Grpc;
 using Replication.Hosting;
-using Replication.Kv;
 using Replication.Load.Measuring;
-using Replication.Primitives;
 
 namespace Replication.Load.Parts;
 

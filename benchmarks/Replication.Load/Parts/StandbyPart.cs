@@ -1,6 +1,5 @@
 using System.Diagnostics;
 using Replication.Geo;
-using Replication.Grpc;
 using Replication.Load.Standby;
 using Replication.Load.Systems;
 

@@ -1,4 +1,3 @@
-using Replication.Encryption;
 using Replication.Hosting;
 using Replication.Load.Measuring;
 using Replication.Load.Scenarios;

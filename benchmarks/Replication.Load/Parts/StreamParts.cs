@@ -1,4 +1,3 @@
-using Replication.Grpc;
 using Replication.Load.Streams;
 
 namespace Replication.Load.Parts;

@@ -1,10 +1,7 @@
 using System.Globalization;
 using System.Text;
-using Replication.Grpc;
-using Replication.Kv;
 using Replication.Load.Parts;
 using Replication.Load.Streams;
-using Replication.Log;
 
 namespace Replication.Load.Standby;
 

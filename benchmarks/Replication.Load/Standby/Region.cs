@@ -1,8 +1,6 @@
 using KvProcesses.Processes;
 using Replication.Geo;
-using Replication.Grpc;
 using Replication.Load.Delays;
-using Replication.Primitives;
 
 namespace Replication.Load.Standby;
 

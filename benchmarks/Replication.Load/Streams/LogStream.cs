@@ -1,5 +1,3 @@
-using Replication.Log;
-
 namespace Replication.Load.Streams;
 
 /// <summary>A replicated log, written through a producer with default options.</summary>

@@ -1,5 +1,4 @@
 using Google.Protobuf;
-using Replication.Grpc;
 using Replication.Grpc.Api.V1;
 using Replication.Load.Measuring;
 using static Google.Protobuf.UnsafeByteOperations;

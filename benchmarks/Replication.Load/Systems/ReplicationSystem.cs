@@ -1,9 +1,7 @@
 using KvProcesses.Clients;
 using KvProcesses.Processes;
-using Replication.Kv;
 using Replication.Load.Delays;
 using Replication.Load.Measuring;
-using Replication.Primitives;
 using Replication.TestSupport;
 
 namespace Replication.Load.Systems;

@@ -1,8 +1,4 @@
-using Replication.Errors;
-using Replication.Grpc;
-using Replication.Kv;
 using Replication.Load.Measuring;
-using Replication.Primitives;
 
 namespace Replication.Load.Systems;
 

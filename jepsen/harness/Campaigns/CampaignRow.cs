@@ -2,7 +2,6 @@ using System.Text.Json.Serialization;
 using Harness.Runs;
 using Harness.Snapshots;
 using Replication.Testing.Checkers;
-using Replication.Testing.Histories;
 
 namespace Harness.Campaigns;
 

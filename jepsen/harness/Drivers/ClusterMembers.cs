@@ -1,13 +1,8 @@
 using System.Diagnostics;
 using Replication;
-using Replication.Errors;
-using Replication.Grpc;
 using Replication.Hosting;
-using Replication.Primitives;
 using Replication.Raft;
-using Replication.Raft.Members;
 using Replication.Raft.Primitives;
-using Replication.Storage.Identity;
 
 namespace Harness.Drivers;
 

@@ -2,8 +2,6 @@ using Harness.Snapshots;
 using KvProcesses.Clients;
 using KvProcesses.Processes;
 using Replication.Hosting;
-using Replication.Storage.Files;
-using Replication.Storage.Inspection;
 
 namespace Harness.Drivers;
 

@@ -1,9 +1,7 @@
 using System.Text.Json;
 using Replication;
 using Replication.Federation;
-using Replication.Kv;
 using Replication.Testing.Checkers;
-using Replication.Testing.Histories;
 
 namespace Harness.Federation;
 

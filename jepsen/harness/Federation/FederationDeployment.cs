@@ -8,7 +8,6 @@ using Harness.Workloads;
 using Replication;
 using Replication.Federation;
 using Replication.Geo;
-using Replication.Kv;
 
 namespace Harness.Federation;
 

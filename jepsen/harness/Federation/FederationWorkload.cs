@@ -4,10 +4,7 @@ using Harness.Workloads;
 using Harness.Workloads.Stores;
 using Replication;
 using Replication.Federation;
-using Replication.Grpc;
-using Replication.Kv;
 using Replication.Testing.Checkers;
-using Replication.Testing.Histories;
 using static Replication.Testing.Checkers.HistoryValue;
 
 namespace Harness.Federation;

@@ -1,5 +1,4 @@
 using Replication.Testing.Checkers;
-using Replication.Testing.Histories;
 
 namespace Harness.Federation;
 

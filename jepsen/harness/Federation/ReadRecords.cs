@@ -2,9 +2,7 @@ using System.Text.Json;
 using System.Text.Json.Serialization;
 using Replication;
 using Replication.Federation;
-using Replication.Kv;
 using Replication.Testing.Checkers;
-using Replication.Testing.Histories;
 
 namespace Harness.Federation;
 

@@ -3,7 +3,6 @@ using Harness.Regions;
 using Replication;
 using Replication.Access;
 using Replication.Federation;
-using Replication.Grpc;
 
 namespace Harness.Federation;
 

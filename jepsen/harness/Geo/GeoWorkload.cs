@@ -1,13 +1,8 @@
 using Harness.Regions;
 using Harness.Workloads;
 using Replication;
-using Replication.Errors;
 using Replication.Geo;
-using Replication.Kv;
-using Replication.Primitives;
 using Replication.Testing.Checkers;
-using Replication.Testing.Checkers.Geo;
-using Replication.Testing.Histories;
 
 namespace Harness.Geo;
 

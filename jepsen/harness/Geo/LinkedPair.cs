@@ -2,11 +2,7 @@ using Harness.Proxies;
 using Harness.Regions;
 using KvProcesses.Clients;
 using Replication;
-using Replication.Errors;
 using Replication.Geo;
-using Replication.Kv;
-using Replication.Log;
-using Replication.Primitives;
 using Replication.Testing.Checkers.Streams;
 
 namespace Harness.Geo;

@@ -1,7 +1,6 @@
 using System.Globalization;
 using Harness.Workloads;
 using Replication.Testing.Checkers;
-using Replication.Testing.Histories;
 
 namespace Harness.Guards;
 

@@ -1,7 +1,6 @@
 using System.Globalization;
 using System.Text;
 using Replication.Testing.Checkers;
-using Replication.Testing.Histories;
 
 namespace Harness.Histories;
 

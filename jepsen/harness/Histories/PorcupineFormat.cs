@@ -1,6 +1,5 @@
 using System.Text.Json;
 using Replication.Testing.Checkers;
-using Replication.Testing.Histories;
 
 namespace Harness.Histories;
 

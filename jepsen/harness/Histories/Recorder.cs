@@ -1,6 +1,5 @@
 using System.Diagnostics;
 using Replication.Testing.Checkers;
-using Replication.Testing.Histories;
 
 namespace Harness.Histories;
 

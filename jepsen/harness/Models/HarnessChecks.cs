@@ -3,10 +3,6 @@ using Harness.Federation.PostgreSql;
 using Harness.Moves;
 using Harness.Workloads;
 using Replication.Testing.Checkers;
-using Replication.Testing.Checkers.Geo;
-using Replication.Testing.Checkers.Linearizability;
-using Replication.Testing.Checkers.Logs;
-using Replication.Testing.Checkers.Stores;
 
 namespace Harness.Models;
 

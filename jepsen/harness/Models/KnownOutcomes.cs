@@ -1,6 +1,5 @@
 using Harness.Workloads;
 using Replication.Testing.Checkers;
-using Replication.Testing.Histories;
 
 namespace Harness.Models;
 

@@ -5,7 +5,6 @@ using KvProcesses.Workloads;
 using Replication.Hosting;
 using Replication.Raft.Primitives;
 using Replication.Testing.Checkers;
-using Replication.Testing.Histories;
 
 namespace Harness.Moves;
 

@@ -1,12 +1,8 @@
 using Harness.Regions;
 using Harness.Workloads;
 using Replication;
-using Replication.Grpc;
 using Replication.Hosting;
-using Replication.Kv;
-using Replication.Primitives;
 using Replication.Testing.Checkers;
-using Replication.Testing.Histories;
 
 namespace Harness.Moves;
 

@@ -1,10 +1,7 @@
 using System.Collections.Concurrent;
 using Harness.Workloads;
 using Replication;
-using Replication.Kv;
-using Replication.Primitives;
 using Replication.Testing.Checkers;
-using Replication.Testing.Histories;
 using static Harness.Workloads.Keys;
 
 namespace Harness.Moves;

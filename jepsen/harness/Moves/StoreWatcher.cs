@@ -2,9 +2,7 @@ using System.Collections.Concurrent;
 using Harness.Histories;
 using Harness.Workloads;
 using Replication;
-using Replication.Kv;
 using Replication.Testing.Checkers;
-using Replication.Testing.Histories;
 
 namespace Harness.Moves;
 

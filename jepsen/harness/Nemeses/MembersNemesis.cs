@@ -2,7 +2,6 @@ using System.Globalization;
 using Harness.Drivers;
 using KvProcesses.Workloads;
 using Replication;
-using Replication.Errors;
 
 namespace Harness.Nemeses;
 

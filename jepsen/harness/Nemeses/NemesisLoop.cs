@@ -2,7 +2,6 @@ using Harness.Histories;
 using KvProcesses.Processes;
 using KvProcesses.Workloads;
 using Replication.Testing.Checkers;
-using Replication.Testing.Histories;
 
 namespace Harness.Nemeses;
 

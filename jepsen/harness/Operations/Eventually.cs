@@ -1,6 +1,5 @@
 using System.Diagnostics;
 using Replication;
-using Replication.Errors;
 
 namespace Harness.Operations;
 

@@ -1,8 +1,6 @@
 using Replication;
-using Replication.Grpc;
 using Replication.Hosting;
 using Replication.Raft;
-using Replication.Raft.Members;
 
 namespace Harness.Operations;
 

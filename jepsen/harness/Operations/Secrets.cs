@@ -1,5 +1,4 @@
 using Replication;
-using Replication.Grpc;
 
 namespace Harness.Operations;
 

@@ -4,9 +4,7 @@ using Harness.Operations.Steps;
 using Harness.Runs;
 using KvProcesses.Workloads;
 using Replication;
-using Replication.Errors;
 using Replication.Testing.Checkers;
-using Replication.Testing.Histories;
 
 namespace Harness.Operations;
 

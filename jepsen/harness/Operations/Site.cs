@@ -1,9 +1,7 @@
 using System.Text.Json;
 using Replication;
-using Replication.Grpc;
 using Replication.Hosting;
 using Replication.Raft;
-using Replication.Raft.Members;
 using Replication.TestSupport;
 
 namespace Harness.Operations;

@@ -5,7 +5,6 @@ using Harness.Workloads;
 using KvProcesses.Clients;
 using Replication;
 using Replication.Geo;
-using Replication.Grpc;
 
 namespace Harness.Regions;
 

@@ -1,5 +1,4 @@
 using Replication;
-using Replication.Errors;
 
 namespace Harness.Regions;
 

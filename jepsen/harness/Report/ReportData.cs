@@ -2,7 +2,6 @@ using System.Globalization;
 using System.Text.RegularExpressions;
 using Harness.Runs;
 using Replication.Testing.Checkers;
-using Replication.Testing.Histories;
 
 namespace Harness.Report;
 

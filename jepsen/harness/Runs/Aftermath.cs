@@ -2,7 +2,6 @@ using Harness.Drivers;
 using Harness.Nemeses;
 using Harness.Workloads;
 using Replication;
-using Replication.Kv;
 using Replication.Testing.Checkers;
 
 namespace Harness.Runs;

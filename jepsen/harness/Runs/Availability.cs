@@ -1,6 +1,5 @@
 using Harness.Nemeses;
 using Replication.Testing.Checkers;
-using Replication.Testing.Histories;
 
 namespace Harness.Runs;
 

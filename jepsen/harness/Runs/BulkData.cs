@@ -2,9 +2,6 @@ using Harness.Drivers;
 using Harness.Snapshots;
 using Harness.Workloads;
 using Replication;
-using Replication.Grpc;
-using Replication.Kv;
-using Replication.Primitives;
 using Replication.Testing.Checkers;
 
 namespace Harness.Runs;

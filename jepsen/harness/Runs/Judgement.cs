@@ -4,7 +4,6 @@ using Harness.Nemeses;
 using Harness.Snapshots;
 using Harness.Workloads;
 using Replication.Testing.Checkers;
-using Replication.Testing.Histories;
 
 namespace Harness.Runs;
 

@@ -2,7 +2,6 @@ using Harness.Drivers;
 using Harness.Histories;
 using KvProcesses.Clients;
 using Replication.Testing.Checkers;
-using Replication.Testing.Histories;
 
 namespace Harness.Runs;
 

@@ -4,7 +4,6 @@ using Harness.Nemeses;
 using Harness.Report;
 using Harness.Snapshots;
 using Replication.Testing.Checkers;
-using Replication.Testing.Histories;
 
 namespace Harness.Runs;
 

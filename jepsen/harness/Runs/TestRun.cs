@@ -6,7 +6,6 @@ using Harness.Snapshots;
 using Harness.Workloads;
 using KvProcesses.Workloads;
 using Replication.Testing.Checkers;
-using Replication.Testing.Histories;
 
 namespace Harness.Runs;
 

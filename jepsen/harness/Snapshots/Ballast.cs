@@ -4,8 +4,6 @@ using System.Security.Cryptography;
 using Harness.Drivers;
 using Harness.Workloads;
 using Replication;
-using Replication.Grpc;
-using Replication.Primitives;
 
 namespace Harness.Snapshots;
 

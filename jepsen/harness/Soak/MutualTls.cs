@@ -1,6 +1,5 @@
 using System.Security.Cryptography.X509Certificates;
 using Replication;
-using Replication.Grpc;
 
 namespace Harness.Soak;
 

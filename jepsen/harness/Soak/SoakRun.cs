@@ -3,7 +3,6 @@ using Harness.Operations;
 using Harness.Operations.Steps;
 using Harness.Runs;
 using Replication;
-using Replication.Grpc;
 using Replication.Testing.Checkers;
 
 namespace Harness.Soak;

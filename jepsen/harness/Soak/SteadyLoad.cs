@@ -2,7 +2,6 @@ using System.Diagnostics;
 using Harness.Operations;
 using KvProcesses.Workloads;
 using Replication;
-using Replication.Grpc;
 
 namespace Harness.Soak;
 

@@ -4,10 +4,6 @@ using Grpc.Core;
 using Grpc.Net.Client;
 using Harness.Operations;
 using Replication;
-using Replication.Grpc;
-using Replication.Kv;
-using Replication.Log;
-using Replication.Primitives;
 
 namespace Harness.Soak;
 

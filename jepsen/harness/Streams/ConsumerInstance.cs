@@ -1,10 +1,6 @@
 using Replication;
-using Replication.Kv;
-using Replication.Log;
-using Replication.Sessions;
 using Replication.Testing.Checkers;
 using Replication.Testing.Checkers.Streams;
-using Replication.Testing.Histories;
 
 namespace Harness.Streams;
 

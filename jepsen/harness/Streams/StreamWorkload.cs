@@ -3,15 +3,9 @@ using Harness.Geo;
 using Harness.Regions;
 using Harness.Workloads;
 using Replication;
-using Replication.Errors;
 using Replication.Geo;
-using Replication.Grpc;
-using Replication.Kv;
-using Replication.Log;
-using Replication.Primitives;
 using Replication.Testing.Checkers;
 using Replication.Testing.Checkers.Streams;
-using Replication.Testing.Histories;
 
 namespace Harness.Streams;
 

@@ -1,7 +1,5 @@
 using Replication;
-using Replication.Kv;
 using Replication.Testing.Checkers;
-using Replication.Testing.Histories;
 
 namespace Harness.Workloads;
 

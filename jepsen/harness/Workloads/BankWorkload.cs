@@ -1,9 +1,6 @@
 using System.Globalization;
 using Replication;
-using Replication.Kv;
-using Replication.Primitives;
 using Replication.Testing.Checkers;
-using Replication.Testing.Histories;
 using static Harness.Workloads.Keys;
 
 namespace Harness.Workloads;

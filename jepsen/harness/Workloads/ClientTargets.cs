@@ -1,6 +1,5 @@
 using Harness.Drivers;
 using Replication;
-using Replication.Grpc;
 
 namespace Harness.Workloads;
 

@@ -4,7 +4,6 @@ using Grpc.Core;
 using Grpc.Net.Client;
 using Harness.Drivers;
 using Replication.Testing.Checkers;
-using Replication.Testing.Histories;
 
 namespace Harness.Workloads;
 

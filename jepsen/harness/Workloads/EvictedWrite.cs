@@ -1,7 +1,5 @@
 using Harness.Proxies;
 using Replication;
-using Replication.Grpc;
-using Replication.Kv;
 using Replication.TestSupport;
 using static Harness.Workloads.Keys;
 

@@ -1,6 +1,5 @@
 using Harness.Drivers;
 using Replication.Testing.Checkers;
-using Replication.Testing.Histories;
 
 namespace Harness.Workloads;
 

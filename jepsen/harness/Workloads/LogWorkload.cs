@@ -2,9 +2,7 @@ using System.Globalization;
 using System.Net.Sockets;
 using Harness.Drivers;
 using Replication;
-using Replication.Primitives;
 using Replication.Testing.Checkers;
-using Replication.Testing.Histories;
 
 namespace Harness.Workloads;
 

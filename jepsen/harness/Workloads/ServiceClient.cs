@@ -1,9 +1,7 @@
 using System.Globalization;
 using System.Text.Json;
 using Replication;
-using Replication.Primitives;
 using Replication.Testing.Checkers;
-using Replication.Testing.Histories;
 
 namespace Harness.Workloads;
 

@@ -1,10 +1,7 @@
 using System.Globalization;
 using Harness.Drivers;
 using Replication;
-using Replication.Kv;
-using Replication.Primitives;
 using Replication.Testing.Checkers;
-using Replication.Testing.Histories;
 using Replication.Testing.Simulation.Workloads;
 
 namespace Harness.Workloads;

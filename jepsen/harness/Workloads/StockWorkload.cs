@@ -2,7 +2,6 @@ using System.Globalization;
 using System.Text.Json;
 using Harness.Drivers;
 using Replication.Testing.Checkers;
-using Replication.Testing.Histories;
 
 namespace Harness.Workloads;
 

@@ -3,13 +3,7 @@ using Harness.Drivers;
 using Harness.Histories;
 using KvProcesses.Workloads;
 using Replication;
-using Replication.Errors;
-using Replication.Grpc;
-using Replication.Kv;
-using Replication.Primitives;
-using Replication.Sessions;
 using Replication.Testing.Checkers;
-using Replication.Testing.Histories;
 
 namespace Harness.Workloads;
 

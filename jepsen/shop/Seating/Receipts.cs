@@ -1,5 +1,4 @@
 using Replication;
-using Replication.Log;
 
 namespace ShopService.Seating;
 

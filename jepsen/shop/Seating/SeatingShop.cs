@@ -4,7 +4,6 @@ using Microsoft.AspNetCore.Routing;
 using Microsoft.Extensions.DependencyInjection;
 using Replication;
 using Replication.Federation;
-using Replication.Kv;
 
 namespace ShopService.Seating;
 

@@ -1,8 +1,6 @@
 using System.Text;
 using System.Threading.Channels;
 using Microsoft.Extensions.Logging;
-using Replication.Log;
-using Replication.Primitives;
 
 namespace Replication.Access.Auditing;
 

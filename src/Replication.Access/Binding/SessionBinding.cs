@@ -2,7 +2,6 @@ using System.Security.Cryptography;
 using System.Text;
 using Replication.Access.Rules;
 using Replication.Primitives;
-using Replication.Sessions;
 
 namespace Replication.Access.Binding;
 

@@ -1,6 +1,5 @@
 using System.Diagnostics;
 using System.Runtime.CompilerServices;
-using Replication.Kv;
 
 namespace Replication.Access.Filtering;
 

@@ -1,5 +1,4 @@
 using Replication.Indexing;
-using Replication.Kv;
 
 namespace Replication.Access.Filtering;
 

@@ -1,5 +1,3 @@
-using Replication.Kv;
-
 namespace Replication.Access.Filtering;
 
 /// <summary>Builds the page that a store would return if it held only what a principal may see.</summary>

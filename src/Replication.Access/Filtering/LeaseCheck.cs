@@ -1,8 +1,5 @@
 using Replication.Access.Binding;
 using Replication.Access.Rules;
-using Replication.Errors;
-using Replication.Kv;
-using Replication.Primitives;
 
 namespace Replication.Access.Filtering;
 

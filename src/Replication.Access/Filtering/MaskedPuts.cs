@@ -1,5 +1,4 @@
 using Replication.Access.Rules;
-using Replication.Kv;
 using Replication.Kv.Transactions;
 
 namespace Replication.Access.Filtering;

@@ -1,6 +1,5 @@
 using Replication.Access.Binding;
 using Replication.Access.Rules;
-using Replication.Kv;
 using Replication.Kv.Transactions;
 
 namespace Replication.Access.Filtering;

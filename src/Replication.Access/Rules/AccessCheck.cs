@@ -1,5 +1,3 @@
-using Replication.Kv;
-
 namespace Replication.Access.Rules;
 
 /// <summary>Checks the parts of one request against one policy, even if a reload happens meanwhile.</summary>

@@ -1,5 +1,3 @@
-using Replication.Kv;
-
 namespace Replication.Access.Rules;
 
 /// <summary>Compares the rules for a store with those that a copy of it gets under another name.</summary>

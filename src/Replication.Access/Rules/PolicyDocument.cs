@@ -1,5 +1,3 @@
-using Replication.Kv;
-
 namespace Replication.Access.Rules;
 
 /// <summary>The validated contents of a policy file.</summary>

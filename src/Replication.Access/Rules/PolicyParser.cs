@@ -1,6 +1,5 @@
 using System.Text;
 using Replication.Access.Yaml;
-using Replication.Kv;
 
 namespace Replication.Access.Rules;
 

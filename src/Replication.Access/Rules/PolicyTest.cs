@@ -1,5 +1,3 @@
-using Replication.Kv;
-
 namespace Replication.Access.Rules;
 
 /// <summary>An entry of <c>tests</c>: what a caller is expected to be allowed and denied on every key of a range.

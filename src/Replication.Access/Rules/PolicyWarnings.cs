@@ -1,5 +1,4 @@
 using Replication.Access.Yaml;
-using Replication.Kv;
 
 namespace Replication.Access.Rules;
 

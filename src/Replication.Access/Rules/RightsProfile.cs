@@ -1,6 +1,5 @@
 using System.Collections.Concurrent;
 using Replication.Access.Filtering;
-using Replication.Kv;
 
 namespace Replication.Access.Rules;
 

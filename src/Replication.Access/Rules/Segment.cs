@@ -1,5 +1,4 @@
 using Replication.Access.Filtering;
-using Replication.Kv;
 
 namespace Replication.Access.Rules;
 

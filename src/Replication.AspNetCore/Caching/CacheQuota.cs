@@ -1,7 +1,5 @@
 using System.Diagnostics;
 using System.Text;
-using Replication.Kv;
-using Replication.Primitives;
 
 namespace Replication.Caching;
 

@@ -1,5 +1,4 @@
 using System.Buffers.Binary;
-using Replication.Kv;
 
 namespace Replication.Caching;
 

@@ -5,7 +5,6 @@ using Replication.Grpc.Settings;
 using Replication.Hosting;
 using Replication.Parsing;
 using Replication.Settings;
-using Replication.Storage.Identity;
 
 namespace Replication.Configuration;
 

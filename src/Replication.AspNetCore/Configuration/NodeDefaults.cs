@@ -4,8 +4,6 @@ using Replication.Grpc.Founding;
 using Replication.Grpc.Settings;
 using Replication.Hosting;
 using Replication.Lifetime;
-using Replication.Raft.Quorums;
-using Replication.Storage.Identity;
 
 namespace Replication.Configuration;
 

@@ -2,7 +2,6 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using Replication.Hosting;
-using Replication.Lifetime;
 using Replication.Standby;
 using Replication.Stores;
 

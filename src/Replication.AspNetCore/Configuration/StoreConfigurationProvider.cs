@@ -1,8 +1,6 @@
 using System.Text.Unicode;
 using System.Threading.Channels;
 using Microsoft.Extensions.Configuration;
-using Replication.Errors;
-using Replication.Kv;
 using Replication.Lifetime;
 using Replication.Patterns.Partitioning;
 

@@ -5,13 +5,9 @@ using Microsoft.Extensions.Options;
 using Replication.Cluster.Levels;
 using Replication.Cluster.Nodes.Shell;
 using Replication.Cluster.Record.Shell;
-using Replication.Errors;
 using Replication.Grpc;
 using Replication.Hosting;
-using Replication.Storage.Files;
-using Replication.Storage.Identity;
 using Replication.Storage.Migration;
-using Replication.Transport;
 
 namespace Replication.Lifetime;
 

@@ -1,6 +1,5 @@
 using System.Buffers.Text;
 using Microsoft.AspNetCore.Http;
-using Replication.Kv;
 
 namespace Replication.Middleware;
 

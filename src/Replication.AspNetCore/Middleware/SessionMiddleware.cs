@@ -1,7 +1,5 @@
 using Microsoft.AspNetCore.Http;
 using Microsoft.Extensions.Options;
-using Replication.Errors;
-using Replication.Kv;
 
 namespace Replication.Middleware;
 

@@ -1,7 +1,5 @@
-using Replication.Errors;
 using Replication.Grpc.Following;
 using Replication.Invoking;
-using Replication.Kv;
 
 namespace Replication.Standby;
 

@@ -1,8 +1,6 @@
 using System.Diagnostics;
-using Replication.Errors;
 using Replication.Geo;
 using Replication.Geo.State;
-using Replication.Grpc;
 using Replication.Grpc.Following;
 
 namespace Replication.Standby;

@@ -1,9 +1,6 @@
 using System.Globalization;
 using System.Xml.Linq;
 using Microsoft.AspNetCore.DataProtection.Repositories;
-using Replication.Access;
-using Replication.Errors;
-using Replication.Kv;
 
 namespace Replication.Stores;
 

@@ -1,7 +1,6 @@
 using Replication.Grpc.Following;
 using Replication.Hosting;
 using Replication.Invoking;
-using Replication.Kv;
 using Replication.Primitives;
 using Replication.Standby;
 

@@ -1,12 +1,8 @@
 using System.CommandLine;
 using System.Text.Json.Nodes;
-using Replication.Access;
 using Replication.Cli.Output;
 using Replication.Cli.Settings;
-using Replication.Errors;
 using Replication.Etcd.Serving;
-using Replication.Grpc;
-using Replication.Kv;
 using Replication.Parsing;
 using Replication.Primitives;
 

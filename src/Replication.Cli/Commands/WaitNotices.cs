@@ -1,6 +1,4 @@
 using Replication.Cli.Output;
-using Replication.Errors;
-using Replication.Grpc;
 using Replication.Grpc.Surveys;
 
 namespace Replication.Cli.Commands;

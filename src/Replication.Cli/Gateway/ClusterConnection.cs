@@ -1,8 +1,6 @@
 using Replication.Access;
 using Replication.Errors;
 using Replication.Federation.Adapters;
-using Replication.Grpc;
-using Replication.Kv;
 
 namespace Replication.Cli.Gateway;
 

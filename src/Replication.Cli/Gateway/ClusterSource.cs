@@ -1,6 +1,5 @@
 using Replication.Access;
 using Replication.Federation;
-using Replication.Kv;
 
 namespace Replication.Cli.Gateway;
 

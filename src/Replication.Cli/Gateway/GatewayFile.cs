@@ -3,7 +3,6 @@ using Replication.Access;
 using Replication.Access.Yaml;
 using Replication.Cli.Settings;
 using Replication.Federation;
-using Replication.Kv;
 using Replication.Parsing;
 
 namespace Replication.Cli.Gateway;

@@ -1,9 +1,7 @@
 using System.Text.Json.Nodes;
-using Replication.Access;
 using Replication.Cli.Output;
 using Replication.Federation;
 using Replication.Grpc;
-using Replication.Kv;
 
 namespace Replication.Cli.Gateway;
 

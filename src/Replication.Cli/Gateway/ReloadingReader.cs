@@ -1,7 +1,6 @@
 using Microsoft.Extensions.Logging;
 using Replication.Federation;
 using Replication.Grpc;
-using Replication.Kv;
 
 namespace Replication.Cli.Gateway;
 

@@ -5,7 +5,6 @@ using Replication.Federation;
 using Replication.Federation.PostgreSql;
 using Replication.Federation.Redis;
 using Replication.Federation.Sqlite;
-using Replication.Grpc;
 using Replication.Parsing;
 
 namespace Replication.Cli.Gateway;

@@ -5,7 +5,6 @@ using Microsoft.Extensions.Logging;
 using Replication.Access;
 using Replication.Federation;
 using Replication.Federation.Registration;
-using Replication.Kv;
 
 namespace Replication.Cli.Gateway;
 

@@ -4,7 +4,6 @@ using Microsoft.AspNetCore.Server.Kestrel.Https;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
 using Replication.Cli.Settings;
-using Replication.Grpc;
 using Replication.Grpc.Security;
 
 namespace Replication.Cli.Http;

@@ -3,8 +3,6 @@ using System.Globalization;
 using System.Text;
 using System.Text.Json.Nodes;
 using System.Text.Unicode;
-using Replication.Kv;
-using Replication.Log;
 
 namespace Replication.Cli.Output;
 

@@ -1,6 +1,5 @@
 using System.Text.Json.Nodes;
 using Replication.Cli.Settings;
-using Replication.Kv;
 using Replication.Raft.Primitives;
 
 namespace Replication.Cli.Output;

@@ -1,5 +1,4 @@
 using System.Text;
-using Replication.Log;
 using Replication.Parsing;
 using Replication.Patterns.Transfer;
 using Replication.Primitives;

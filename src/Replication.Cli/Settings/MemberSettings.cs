@@ -1,6 +1,5 @@
 using Replication.Hosting;
 using Replication.Raft.Primitives;
-using Replication.Storage.Identity;
 
 namespace Replication.Cli.Settings;
 

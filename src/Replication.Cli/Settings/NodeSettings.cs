@@ -3,7 +3,6 @@ using Replication.Cli.Http;
 using Replication.Grpc;
 using Replication.Grpc.Settings;
 using Replication.Hosting;
-using Replication.Storage.Identity;
 
 namespace Replication.Cli.Settings;
 

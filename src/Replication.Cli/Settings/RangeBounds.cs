@@ -1,5 +1,3 @@
-using Replication.Kv;
-
 namespace Replication.Cli.Settings;
 
 /// <summary>The values of <c>--prefix</c>, <c>--from</c> and <c>--to</c>; null if not given.</summary>

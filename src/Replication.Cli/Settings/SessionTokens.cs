@@ -1,6 +1,3 @@
-using Replication.Kv;
-using Replication.Primitives;
-
 namespace Replication.Cli.Settings;
 
 /// <summary>The value of <c>--session</c>. It takes several tokens to cover more than 32 stores or partitions.

@@ -1,6 +1,5 @@
 using System.Globalization;
 using Replication.Parsing;
-using Replication.Primitives;
 
 namespace Replication.Cli.Settings;
 

@@ -1,5 +1,4 @@
 using Replication.Cli.Settings;
-using Replication.Kv;
 using Replication.Parsing;
 
 namespace Replication.Cli.Transactions;

@@ -1,11 +1,8 @@
 using System.CommandLine;
 using Replication.Cli.Commands;
 using Replication.Cli.Output;
-using Replication.Errors;
 using Replication.Etcd.Importing;
-using Replication.Grpc;
 using Replication.Kv.Importing;
-using Replication.Primitives;
 
 namespace Replication.Cli.Transfer;
 

@@ -3,7 +3,6 @@ using System.Text.Json.Nodes;
 using Replication.Cli.Commands;
 using Replication.Cli.Output;
 using Replication.Cli.Settings;
-using Replication.Errors;
 using Replication.Hosting;
 using Replication.Parsing;
 using Replication.Storage.Files;

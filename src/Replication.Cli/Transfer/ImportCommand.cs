@@ -3,7 +3,6 @@ using System.Text;
 using Replication.Cli.Commands;
 using Replication.Cli.Output;
 using Replication.Cli.Settings;
-using Replication.Kv;
 using Replication.Parsing;
 using Replication.Patterns.Transfer;
 

@@ -1,6 +1,5 @@
 using Replication.Cli.Commands;
 using Replication.Cli.Output;
-using Replication.Errors;
 using Replication.Patterns.Transfer;
 using Replication.Primitives;
 using FirstLine = Replication.Patterns.Transfer.ReportLine;

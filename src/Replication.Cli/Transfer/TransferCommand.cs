@@ -1,6 +1,5 @@
 using System.CommandLine;
 using Replication.Cli.Commands;
-using Replication.Errors;
 
 namespace Replication.Cli.Transfer;
 

@@ -1,8 +1,6 @@
 using Google.Protobuf;
 using Google.Protobuf.Collections;
 using Replication.Grpc.Api.V1;
-using Replication.Kv;
-using Replication.Raft.Primitives;
 using CopyRuleOfStore = Replication.CopyRule;
 using RequestIdOfStore = Replication.RequestId;
 

@@ -1,5 +1,4 @@
 using Replication.Grpc.Api.V1;
-using Replication.Kv;
 using Replication.Kv.Leases;
 
 namespace Replication.Grpc.Api;

@@ -1,7 +1,6 @@
 using Google.Protobuf;
 using Replication.Grpc.Api.V1;
 using Replication.Indexing;
-using Replication.Kv;
 
 namespace Replication.Grpc.Api;
 

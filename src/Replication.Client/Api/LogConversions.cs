@@ -1,5 +1,4 @@
 using Replication.Grpc.Api.V1;
-using Replication.Log;
 
 namespace Replication.Grpc.Api;
 

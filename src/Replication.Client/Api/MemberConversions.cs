@@ -1,9 +1,7 @@
 using Replication.Grpc.Api.V1;
 using Replication.Hosting;
 using Replication.Raft;
-using Replication.Raft.Members;
 using Replication.Raft.Primitives;
-using Replication.Storage.Identity;
 using Membership = Replication.Raft.Membership;
 using RaftStatus = Replication.Raft.RaftStatus;
 

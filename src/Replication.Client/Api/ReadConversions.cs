@@ -1,6 +1,5 @@
 using Google.Protobuf.Collections;
 using Replication.Grpc.Api.V1;
-using Replication.Kv;
 
 namespace Replication.Grpc.Api;
 

@@ -1,5 +1,4 @@
 using Replication.Grpc.Api.V1;
-using Replication.Kv;
 using Replication.Kv.Transactions;
 using Operand = Replication.Grpc.Api.V1.TxnCompare.OperandOneofCase;
 

@@ -1,5 +1,4 @@
 using Grpc.Core;
-using Replication.Access;
 using Replication.Grpc.Api;
 using Replication.Grpc.Api.V1;
 

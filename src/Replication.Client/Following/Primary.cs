@@ -1,7 +1,6 @@
 using System.Diagnostics.CodeAnalysis;
 using Replication.Geo;
 using Replication.Kv.History;
-using Replication.Sessions;
 
 namespace Replication.Grpc.Following;
 

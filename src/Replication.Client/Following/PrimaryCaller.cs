@@ -1,9 +1,6 @@
 using System.Runtime.CompilerServices;
 using Replication.Errors;
 using Replication.Invoking;
-using Replication.Kv;
-using Replication.Primitives;
-using Replication.Sessions;
 
 namespace Replication.Grpc.Following;
 

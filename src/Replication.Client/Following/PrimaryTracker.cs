@@ -1,7 +1,4 @@
-using Replication.Access;
-using Replication.Errors;
 using Replication.Geo;
-using Replication.Primitives;
 
 namespace Replication.Grpc.Following;
 

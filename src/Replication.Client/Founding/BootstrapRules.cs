@@ -1,5 +1,4 @@
 using Replication.Cluster.Levels;
-using Replication.Errors;
 using Replication.Grpc.Api.V1;
 
 namespace Replication.Grpc.Founding;

@@ -1,7 +1,6 @@
 using System.Security.Authentication;
 using Grpc.Core;
 using Replication.Cluster.Levels;
-using Replication.Errors;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Authorization;
 using Replication.Grpc.Calls;

@@ -1,6 +1,4 @@
 using Microsoft.Extensions.DependencyInjection;
-using Replication.Grpc;
-using Replication.Primitives;
 using Replication.Stores;
 
 namespace Replication;

@@ -1,5 +1,3 @@
-using Replication.Errors;
-
 namespace Replication;
 
 /// <summary>The access policy refused a request. The request changed nothing.</summary>

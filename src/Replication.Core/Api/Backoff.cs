@@ -1,7 +1,3 @@
-using Replication.Errors;
-using Replication.Kv;
-using Replication.Primitives;
-
 namespace Replication;
 
 /// <summary>The state of one retry loop, with the delays of a <see cref="RetrySchedule"/>. Not thread-safe.</summary>

@@ -1,6 +1,3 @@
-using Replication.Kv;
-using Replication.Primitives;
-
 namespace Replication;
 
 /// <summary>Makes a result that rests only on reads as durable as a write.</summary>

@@ -1,5 +1,3 @@
-using Replication.Kv;
-
 namespace Replication;
 
 /// <summary>What a store handle tells the library about itself. A wrapper passes on what still holds for it, so that

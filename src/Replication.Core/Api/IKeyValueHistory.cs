@@ -1,6 +1,3 @@
-using Replication.Errors;
-using Replication.Kv;
-
 namespace Replication;
 
 /// <summary>Reads a store that has revisions: range queries, the change feed and watches. Thread-safe.</summary>

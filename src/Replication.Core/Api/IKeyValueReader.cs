@@ -1,6 +1,3 @@
-using Replication.Errors;
-using Replication.Kv;
-
 namespace Replication;
 
 /// <summary>Reads an ordered key-value store. Implementations must be thread-safe.</summary>

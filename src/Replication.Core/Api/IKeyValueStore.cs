@@ -1,5 +1,3 @@
-using Replication.Kv;
-
 namespace Replication;
 
 /// <summary>A replicated, ordered key-value store, embedded or remote. Thread-safe.</summary>

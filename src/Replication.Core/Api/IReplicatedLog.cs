@@ -1,7 +1,3 @@
-using Replication.Kv;
-using Replication.Log;
-using Replication.Sessions;
-
 namespace Replication;
 
 /// <summary>A replicated log, embedded or remote. Positions start at 1 and have no gaps. Thread-safe.</summary>

@@ -1,5 +1,3 @@
-using Replication.Kv;
-
 namespace Replication;
 
 /// <summary>Reads keys in order, one page at a time.</summary>

@@ -1,5 +1,4 @@
 using System.Text;
-using Replication.Kv;
 
 namespace Replication;
 

@@ -1,8 +1,3 @@
-using Replication.Errors;
-using Replication.Kv;
-using Replication.Primitives;
-using Replication.Raft.Quorums;
-
 namespace Replication;
 
 /// <summary>The fixed values of the level and outcome tags. Dashboards and alert rules depend on them.</summary>

@@ -1,6 +1,3 @@
-using Replication.Errors;
-using Replication.Kv;
-
 namespace Replication;
 
 /// <summary>Lets the library's own reads work in a service that runs on a standby.</summary>

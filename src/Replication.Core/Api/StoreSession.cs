@@ -1,5 +1,3 @@
-using Replication.Kv;
-
 namespace Replication;
 
 /// <summary>Tracks what one user has written and read, in any number of stores. Pass it to

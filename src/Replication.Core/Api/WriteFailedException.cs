@@ -1,6 +1,3 @@
-using Replication.Errors;
-using Replication.Primitives;
-
 namespace Replication;
 
 /// <summary>A write was rejected, its condition failed, or its outcome is unknown.</summary>

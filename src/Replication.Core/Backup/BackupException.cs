@@ -1,5 +1,3 @@
-using Replication.Errors;
-
 namespace Replication.Backup;
 
 /// <summary>A backup could not be created, verified or restored. Existing backups and data are unchanged.</summary>

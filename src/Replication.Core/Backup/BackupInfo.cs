@@ -1,6 +1,3 @@
-using Replication.Kv;
-using Replication.Primitives;
-
 namespace Replication.Backup;
 
 /// <summary>A complete backup.</summary>

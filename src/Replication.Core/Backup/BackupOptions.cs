@@ -1,5 +1,4 @@
 using Replication.Backup.Creating;
-using Replication.Encryption;
 using Replication.Hosting;
 
 namespace Replication.Backup;

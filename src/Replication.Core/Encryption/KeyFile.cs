@@ -1,8 +1,6 @@
 using System.Text;
 using Replication.Encryption;
-using Replication.Errors;
 using Replication.Primitives;
-using Replication.Storage.Files;
 
 namespace Replication.Hosting;
 

@@ -1,5 +1,4 @@
 using System.Security.Cryptography;
-using Replication.Errors;
 using Replication.Hosting;
 
 namespace Replication.Encryption;

@@ -1,5 +1,3 @@
-using Replication.Errors;
-
 namespace Replication;
 
 /// <summary>The cluster refused to create, list or delete stores and logs.</summary>

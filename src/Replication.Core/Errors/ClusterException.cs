@@ -1,5 +1,3 @@
-using Replication.Errors;
-
 namespace Replication;
 
 /// <summary>The cluster could not add, drain or remove a node, or move its replicas.</summary>

@@ -1,5 +1,3 @@
-using Replication.Errors;
-
 namespace Replication;
 
 /// <summary>A master key is missing, wrong or unreadable, or its key service failed. No data was changed.</summary>

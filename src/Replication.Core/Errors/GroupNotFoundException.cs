@@ -1,5 +1,3 @@
-using Replication.Errors;
-
 namespace Replication;
 
 /// <summary>The store, log or state machine that a call needs does not exist, or is of another kind. The deployment is

@@ -1,5 +1,3 @@
-using Replication.Errors;
-
 namespace Replication;
 
 /// <summary>A group was removed from this node, so the handle can no longer read or write it.</summary>

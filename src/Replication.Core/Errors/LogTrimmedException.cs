@@ -1,5 +1,3 @@
-using Replication.Errors;
-
 namespace Replication;
 
 /// <summary>The requested record of a log was trimmed. Continue from <see cref="FirstPosition"/>.</summary>

@@ -1,5 +1,3 @@
-using Replication.Errors;
-
 namespace Replication;
 
 /// <summary>A peer sent bytes that are not a message of the agreed protocol version. Close the connection.</summary>

@@ -1,5 +1,3 @@
-using Replication.Errors;
-
 namespace Replication;
 
 /// <summary>A committed entry has the format of a newer release, so the node stops. Upgrade the node.</summary>

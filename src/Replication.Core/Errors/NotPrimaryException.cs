@@ -1,5 +1,3 @@
-using Replication.Errors;
-
 namespace Replication;
 
 /// <summary>A write or a linearizable read reached a cluster that is not the primary of the linked group. The call was

@@ -1,5 +1,3 @@
-using Replication.Primitives;
-
 namespace Replication.Errors;
 
 /// <summary>What a call does, and so when it may be repeated.</summary>

@@ -1,5 +1,3 @@
-using Replication.Errors;
-using Replication.Primitives;
 using Replication.Raft.Primitives;
 
 namespace Replication;

@@ -1,5 +1,3 @@
-using Replication.Errors;
-
 namespace Replication;
 
 /// <summary>A disk operation failed, which stops the node. Nothing that depended on it was acknowledged.</summary>

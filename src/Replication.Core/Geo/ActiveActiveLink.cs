@@ -1,5 +1,3 @@
-using Replication.Primitives;
-
 namespace Replication.Geo;
 
 /// <summary>A link over which two or three clusters all write some prefixes of a store, and merge their writes.

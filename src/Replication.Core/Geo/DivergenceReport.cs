@@ -1,6 +1,5 @@
 using System.Collections.ObjectModel;
 using System.Text.Json.Serialization;
-using Replication.Primitives;
 
 namespace Replication.Geo;
 

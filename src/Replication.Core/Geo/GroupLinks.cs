@@ -1,7 +1,5 @@
 using System.Runtime.CompilerServices;
 using Replication.Codecs;
-using Replication.Errors;
-using Replication.Geo.Merging;
 using Replication.Geo.State;
 
 namespace Replication.Geo;

@@ -1,5 +1,3 @@
-using Replication.Errors;
-
 namespace Replication.Geo;
 
 /// <summary>A link operation failed. Every link operation can be repeated.</summary>

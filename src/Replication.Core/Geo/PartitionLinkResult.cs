@@ -1,5 +1,3 @@
-using Replication.Errors;
-
 namespace Replication.Geo;
 
 /// <summary>What an operation of <see cref="PartitionedLinks"/> did in one partition.</summary>

@@ -1,5 +1,4 @@
 using System.Runtime.ExceptionServices;
-using Replication.Errors;
 using Replication.Geo.State;
 using Replication.Primitives;
 

@@ -1,6 +1,4 @@
 using Replication.Raft;
-using Replication.Raft.Members;
-using Replication.Raft.Quorums;
 
 namespace Replication.Hosting;
 

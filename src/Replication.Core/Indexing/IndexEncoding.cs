@@ -1,5 +1,4 @@
 using System.Text.Json;
-using Replication.Kv;
 
 namespace Replication.Indexing;
 

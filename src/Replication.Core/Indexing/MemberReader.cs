@@ -3,7 +3,6 @@ using System.Globalization;
 using System.Numerics;
 using System.Text;
 using System.Text.Json;
-using Replication.Kv;
 
 namespace Replication.Indexing;
 

@@ -3,7 +3,6 @@ using System.Globalization;
 using System.Text;
 using MessagePack;
 using Replication.Codecs;
-using Replication.Kv;
 
 namespace Replication.Indexing;
 

@@ -1,7 +1,3 @@
-using Replication.Errors;
-using Replication.Kv;
-using Replication.Primitives;
-
 namespace Replication.Invoking;
 
 /// <summary>Applies a default read level, a durability level or a session to the calls on a store.</summary>

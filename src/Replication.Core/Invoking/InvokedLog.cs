@@ -1,8 +1,5 @@
 using System.Runtime.CompilerServices;
-using Replication.Kv;
-using Replication.Log;
 using Replication.Log.Producing.Shell;
-using Replication.Sessions;
 
 namespace Replication.Invoking;
 

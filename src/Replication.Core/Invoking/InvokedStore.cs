@@ -1,5 +1,4 @@
 using System.Runtime.CompilerServices;
-using Replication.Kv;
 using static Replication.StoreRequest;
 
 namespace Replication.Invoking;

@@ -1,5 +1,3 @@
-using Replication.Sessions;
-
 namespace Replication.Invoking;
 
 /// <summary>Decides on which handle a call runs, and whether it runs again. Thread-safe.</summary>

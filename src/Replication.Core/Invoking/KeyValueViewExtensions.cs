@@ -1,5 +1,4 @@
 using Replication.Invoking;
-using Replication.Kv;
 
 namespace Replication;
 

@@ -1,7 +1,3 @@
-using Replication.Kv;
-using Replication.Log;
-using Replication.Primitives;
-
 namespace Replication.Invoking;
 
 /// <summary>Reads the outcome of one type of write result, and creates a result for a write that has none.</summary>

@@ -1,6 +1,3 @@
-using Replication.Kv;
-using Replication.Log;
-
 namespace Replication.Invoking;
 
 /// <summary>Where a reader of a log starts, or continues after its source has failed.</summary>

@@ -1,5 +1,3 @@
-using Replication.Kv;
-
 namespace Replication.Invoking;
 
 /// <summary>Where one watch continues after its source has failed. Not thread-safe.</summary>

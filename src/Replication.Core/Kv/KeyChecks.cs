@@ -1,5 +1,3 @@
-using Replication.Errors;
-using Replication.Kv.Machine;
 using Replication.Primitives;
 
 namespace Replication.Kv;

@@ -1,6 +1,4 @@
-using Replication.Kv.History;
 using Replication.Kv.Machine;
-using Replication.Kv.Transactions;
 
 namespace Replication.Kv;
 

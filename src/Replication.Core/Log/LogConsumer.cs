@@ -1,8 +1,6 @@
 using System.Runtime.CompilerServices;
 using System.Runtime.ExceptionServices;
 using Replication.Diagnostics;
-using Replication.Errors;
-using Replication.Kv;
 using Replication.Log.Consuming.Shell;
 
 namespace Replication;

@@ -1,9 +1,7 @@
 using System.Runtime.ExceptionServices;
 using Replication.Diagnostics;
-using Replication.Kv;
 using Replication.Log.Producing;
 using Replication.Log.Producing.Shell;
-using Replication.Primitives;
 
 namespace Replication;
 

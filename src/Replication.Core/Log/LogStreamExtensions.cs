@@ -1,5 +1,3 @@
-using Replication.Log;
-
 namespace Replication;
 
 /// <summary>Creates the producers and consumers of a log. Neither method contacts the cluster.</summary>

@@ -5,8 +5,6 @@ using Microsoft.Extensions.Logging;
 using Replication.Hosting;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
-using Replication.Raft.Quorums;
-using Replication.Storage.Identity;
 
 namespace Replication.Parsing;
 

@@ -1,5 +1,4 @@
 using Replication.Raft;
-using Replication.Raft.Quorums;
 
 namespace Replication.Primitives;
 

@@ -1,5 +1,4 @@
 using Replication.Codecs;
-using Replication.Raft.Primitives;
 
 namespace Replication.Primitives;
 

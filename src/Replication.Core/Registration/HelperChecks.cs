@@ -1,8 +1,6 @@
 using Microsoft.Extensions.DependencyInjection;
 using Replication.Errors;
 using Replication.Hosting;
-using Replication.Kv;
-using Replication.Primitives;
 
 namespace Replication.Stores;
 

@@ -4,7 +4,6 @@ using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
 using Replication.Errors;
-using Replication.Kv;
 using Replication.Patterns.Collections;
 using Replication.Stores;
 

@@ -1,6 +1,5 @@
 using Microsoft.Extensions.DependencyInjection;
 using Replication.Diagnostics;
-using Replication.Log;
 
 namespace Replication;
 

@@ -1,7 +1,5 @@
 using System.Diagnostics;
 using Microsoft.Extensions.Logging;
-using Replication.Errors;
-using Replication.Kv;
 using Replication.Stores;
 
 namespace Replication;

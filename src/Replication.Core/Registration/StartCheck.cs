@@ -1,6 +1,3 @@
-using Replication.Access;
-using Replication.Errors;
-
 namespace Replication.Stores;
 
 /// <summary>Asks a store or log whether something that the service has registered can work there. Thread-safe.

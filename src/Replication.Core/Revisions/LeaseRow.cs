@@ -1,4 +1,3 @@
-using Replication.Kv.History;
 using Replication.Primitives;
 
 namespace Replication.Kv.Leases;

@@ -1,5 +1,4 @@
 using Replication.Kv.History;
-using Replication.Primitives;
 
 namespace Replication;
 

@@ -1,5 +1,3 @@
-using Replication.Primitives;
-
 namespace Replication.Sessions;
 
 /// <summary>A point in a group's log that precedes a write's first attempt.</summary>

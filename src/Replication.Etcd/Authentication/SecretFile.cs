@@ -1,5 +1,4 @@
 using Microsoft.Win32.SafeHandles;
-using Replication.Errors;
 using Replication.Hosting;
 using Replication.Storage.Files;
 

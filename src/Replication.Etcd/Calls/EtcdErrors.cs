@@ -1,8 +1,5 @@
 using Grpc.Core;
-using Replication.Access;
-using Replication.Errors;
 using Replication.Groups.Resources;
-using Replication.Kv;
 using Replication.Primitives;
 
 namespace Replication.Etcd.Calls;

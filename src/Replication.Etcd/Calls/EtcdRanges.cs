@@ -1,5 +1,4 @@
 using Google.Protobuf;
-using Replication.Kv;
 
 namespace Replication.Etcd.Calls;
 

@@ -2,7 +2,6 @@ using Grpc.Core;
 using Microsoft.Extensions.Logging;
 using Replication.Etcd.Protocol;
 using Replication.Groups.Resources;
-using Replication.Kv;
 using Replication.Kv.EtcdMode.Shell;
 using Replication.Kv.History;
 using Replication.Kv.Shell;

@@ -7,7 +7,6 @@ using Microsoft.AspNetCore.Http;
 using Replication.Codecs;
 using Replication.Etcd.Protocol;
 using Replication.Grpc.Budgeting;
-using Replication.Storage.Tables;
 
 namespace Replication.Etcd.Calls;
 

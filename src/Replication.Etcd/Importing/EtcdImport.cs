@@ -1,4 +1,3 @@
-using Replication.Errors;
 using Replication.Etcd.Protocol;
 using Replication.Geo.State;
 using Replication.Kv.EtcdMode.Shell;

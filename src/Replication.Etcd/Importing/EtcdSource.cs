@@ -3,7 +3,6 @@ using System.Runtime.CompilerServices;
 using Google.Protobuf;
 using Grpc.Core;
 using Grpc.Net.Client;
-using Replication.Errors;
 using Replication.Etcd.Protocol;
 
 namespace Replication.Etcd.Importing;

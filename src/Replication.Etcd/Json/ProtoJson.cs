@@ -4,7 +4,6 @@ using System.Text.Json;
 using Google.Protobuf;
 using Google.Protobuf.Reflection;
 using Replication.Codecs;
-using Replication.Storage.Tables;
 
 namespace Replication.Etcd.Json;
 

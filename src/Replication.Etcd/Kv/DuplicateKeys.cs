@@ -1,4 +1,3 @@
-using Replication.Kv;
 using Replication.Kv.EtcdMode;
 
 namespace Replication.Etcd.Kv;

@@ -2,7 +2,6 @@ using Replication.Access;
 using Replication.Access.Binding;
 using Replication.Access.Filtering;
 using Replication.Access.Rules;
-using Replication.Kv;
 using Replication.Kv.EtcdMode;
 
 namespace Replication.Etcd.Kv;

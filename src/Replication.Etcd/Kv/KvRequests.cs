@@ -3,7 +3,6 @@ using Google.Protobuf.Collections;
 using Grpc.Core;
 using Replication.Etcd.Calls;
 using Replication.Etcd.Protocol;
-using Replication.Kv;
 using Replication.Kv.EtcdMode;
 using static Replication.Etcd.Protocol.Compare.Types;
 

@@ -1,7 +1,6 @@
 using Google.Protobuf;
 using Google.Protobuf.Collections;
 using Replication.Etcd.Protocol;
-using Replication.Kv;
 using Replication.Kv.EtcdMode;
 
 namespace Replication.Etcd.Kv;

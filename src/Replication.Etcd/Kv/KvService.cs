@@ -3,7 +3,6 @@ using Grpc.Core;
 using Replication.Access;
 using Replication.Etcd.Calls;
 using Replication.Etcd.Protocol;
-using Replication.Kv;
 using Replication.Kv.EtcdMode;
 
 namespace Replication.Etcd.Kv;

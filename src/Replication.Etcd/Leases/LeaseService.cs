@@ -5,7 +5,6 @@ using Replication.Access.Filtering;
 using Replication.Access.Rules;
 using Replication.Etcd.Calls;
 using Replication.Etcd.Protocol;
-using Replication.Kv;
 using Replication.Kv.Leases;
 using Replication.Kv.Shell;
 using Replication.Primitives;

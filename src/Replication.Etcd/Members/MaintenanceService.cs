@@ -1,10 +1,7 @@
 using Replication.Access;
-using Replication.Errors;
 using Replication.Etcd.Calls;
 using Replication.Etcd.Protocol;
-using Replication.Groups;
 using Replication.Hosting;
-using Replication.Kv;
 using Replication.Storage.Engine;
 
 namespace Replication.Etcd.Members;

@@ -4,7 +4,6 @@ using Replication.Etcd.Protocol;
 using Replication.Grpc;
 using Replication.Grpc.Surveys;
 using Replication.Raft;
-using Replication.Raft.Members;
 
 namespace Replication.Etcd.Members;
 

@@ -1,5 +1,3 @@
-using Replication.Kv;
-
 namespace Replication.Etcd.Protocol;
 
 internal sealed partial class RangeResponse

@@ -3,7 +3,6 @@ using Replication.Etcd.Calls;
 using Replication.Etcd.Leases;
 using Replication.Etcd.Protocol;
 using Replication.Groups.Resources;
-using Replication.Primitives;
 
 namespace Replication.Etcd.Serving;
 

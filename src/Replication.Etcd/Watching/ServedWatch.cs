@@ -2,7 +2,6 @@ using Replication.Access;
 using Replication.Etcd.Calls;
 using Replication.Etcd.Kv;
 using Replication.Etcd.Protocol;
-using Replication.Kv;
 using Replication.Kv.Shell;
 using Replication.Kv.Transactions;
 using Replication.Kv.Watching;

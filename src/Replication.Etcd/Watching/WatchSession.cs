@@ -2,13 +2,11 @@ using System.Threading.Channels;
 using Google.Protobuf;
 using Grpc.Core;
 using Replication.Access;
-using Replication.Errors;
 using Replication.Etcd.Calls;
 using Replication.Etcd.Members;
 using Replication.Etcd.Protocol;
 using Replication.Groups.Resources;
 using Replication.Groups.Shell;
-using Replication.Kv;
 using Replication.Kv.History;
 using Replication.Kv.Watching;
 

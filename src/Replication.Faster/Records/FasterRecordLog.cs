@@ -1,7 +1,5 @@
 using FASTER.core;
-using Replication.Errors;
 using Replication.Hosting;
-using Replication.Storage.Files;
 using Replication.Storage.Records;
 
 namespace Replication.Faster.Records;

@@ -1,5 +1,3 @@
-using Replication.Kv;
-
 namespace Replication.Federation.Adapters;
 
 /// <summary>Presents gets and scans to code that takes a whole store.</summary>

@@ -1,7 +1,3 @@
-using Replication.Access;
-using Replication.Errors;
-using Replication.Kv;
-
 namespace Replication.Federation.Caching;
 
 /// <summary>One copy of a range: lists it, then watches and samples each partition until the copy is unusable.

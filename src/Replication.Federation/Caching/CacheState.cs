@@ -1,6 +1,5 @@
 using System.Collections.Immutable;
 using Replication.Federation.Planning;
-using Replication.Kv;
 
 namespace Replication.Federation.Caching;
 

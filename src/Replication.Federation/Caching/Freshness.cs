@@ -1,5 +1,3 @@
-using Replication.Kv;
-
 namespace Replication.Federation.Caching;
 
 /// <summary>Proves how current a copy of one partition is, from positions that were read in the store. It has no I/O

@@ -1,6 +1,3 @@
-using Replication.Errors;
-using Replication.Kv;
-
 namespace Replication.Federation.Databases;
 
 /// <summary>Collects the rows of one read from a database, and checks that their keys ascend.</summary>

@@ -1,7 +1,3 @@
-using Replication.Errors;
-using Replication.Kv;
-using Replication.Primitives;
-
 namespace Replication.Federation.Databases;
 
 /// <summary>Derives levels from the role that a database reports with each read. Thread-safe.</summary>

@@ -1,5 +1,3 @@
-using Replication.Kv;
-
 namespace Replication.Federation.Planning;
 
 /// <summary>The partial order of the read levels.</summary>

@@ -1,5 +1,4 @@
 using System.Numerics;
-using Replication.Kv;
 
 namespace Replication.Federation.Planning;
 

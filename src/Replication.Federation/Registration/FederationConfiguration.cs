@@ -1,6 +1,5 @@
 using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
-using Replication.Kv;
 using Replication.Parsing;
 using Replication.Settings;
 

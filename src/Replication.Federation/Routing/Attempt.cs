@@ -1,9 +1,7 @@
 using Polly.CircuitBreaker;
 using Polly.RateLimiting;
 using Polly.Timeout;
-using Replication.Access;
 using Replication.Errors;
-using Replication.Kv;
 
 namespace Replication.Federation.Routing;
 

@@ -1,8 +1,6 @@
 using System.Threading.RateLimiting;
 using Polly;
 using Polly.CircuitBreaker;
-using Replication.Errors;
-using Replication.Kv;
 
 namespace Replication.Federation.Routing;
 

@@ -2,9 +2,7 @@ using System.Diagnostics;
 using System.Diagnostics.Metrics;
 using Polly.CircuitBreaker;
 using Polly.RateLimiting;
-using Replication.Access;
 using Replication.Diagnostics;
-using Replication.Kv;
 using Replication.Raft.Primitives;
 
 namespace Replication.Federation.Routing;

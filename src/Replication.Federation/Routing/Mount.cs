@@ -1,7 +1,6 @@
 using System.IO.Hashing;
 using System.Text;
 using Replication.Access;
-using Replication.Kv;
 
 namespace Replication.Federation.Routing;
 

@@ -1,5 +1,4 @@
 using Replication.Federation.Planning;
-using Replication.Kv;
 
 namespace Replication.Federation.Routing;
 

@@ -1,7 +1,6 @@
 using System.Runtime.ExceptionServices;
 using Replication.Access;
 using Replication.Federation.Planning;
-using Replication.Kv;
 
 namespace Replication.Federation.Routing;
 

@@ -1,7 +1,5 @@
 using Replication.Access;
-using Replication.Errors;
 using Replication.Federation.Planning;
-using Replication.Kv;
 
 namespace Replication.Federation.Routing;
 

@@ -1,6 +1,5 @@
 using Replication.Federation.Planning;
 using Replication.Federation.Routing;
-using Replication.Kv;
 
 namespace Replication.Federation.Scanning;
 

@@ -1,7 +1,6 @@
 using Replication.Access;
 using Replication.Federation.Planning;
 using Replication.Federation.Routing;
-using Replication.Kv;
 
 namespace Replication.Federation.Scanning;
 

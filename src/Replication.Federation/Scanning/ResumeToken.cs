@@ -1,7 +1,6 @@
 using System.Buffers.Binary;
 using System.Buffers.Text;
 using System.IO.Hashing;
-using Replication.Kv;
 
 namespace Replication.Federation.Scanning;
 

@@ -1,5 +1,4 @@
 using Grpc.Core;
-using Replication.Access;
 using Replication.Errors;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Authorization;

@@ -3,7 +3,6 @@ using Replication.Access;
 using Replication.Groups.Shell;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Authorization;
-using Replication.Kv;
 using Replication.Raft.Primitives;
 using Replication.Sessions;
 using Excerpt = Replication.Primitives.Excerpt;

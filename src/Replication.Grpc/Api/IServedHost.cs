@@ -3,11 +3,8 @@ using Replication.Cluster.Nodes.Shell;
 using Replication.Cluster.Record.Shell;
 using Replication.Cluster.Recovery.Shell;
 using Replication.Geo.Shell;
-using Replication.Groups;
 using Replication.Hosting;
-using Replication.Log;
 using Replication.Raft;
-using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.Sessions;
 

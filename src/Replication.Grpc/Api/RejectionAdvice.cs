@@ -1,5 +1,4 @@
 using Replication.Groups;
-using Replication.Grpc.Api.V1;
 
 namespace Replication.Grpc.Api;
 

@@ -1,6 +1,5 @@
 using Grpc.Core;
 using Microsoft.AspNetCore.Http.Features;
-using Replication.Grpc.Api.V1;
 using Replication.Grpc.Serving;
 
 namespace Replication.Grpc.Api;

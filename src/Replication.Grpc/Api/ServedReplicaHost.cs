@@ -3,14 +3,10 @@ using Replication.Backup.Creating;
 using Replication.Cluster.Nodes.Shell;
 using Replication.Cluster.Record.Shell;
 using Replication.Cluster.Recovery.Shell;
-using Replication.Errors;
 using Replication.Geo.Shell;
-using Replication.Groups;
 using Replication.Grpc.Health;
 using Replication.Hosting;
-using Replication.Log;
 using Replication.Raft;
-using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.Sessions;
 

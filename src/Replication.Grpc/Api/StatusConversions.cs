@@ -1,7 +1,4 @@
-using Google.Protobuf;
-using Google.Protobuf.Collections;
 using Replication.Grpc.Api.V1;
-using Replication.Kv;
 using Replication.Raft.Primitives;
 
 namespace Replication.Grpc.Api;

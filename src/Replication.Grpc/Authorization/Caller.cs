@@ -1,8 +1,6 @@
 using System.Collections.Concurrent;
 using Grpc.Core;
 using Replication.Access;
-using Replication.Grpc.Api.V1;
-using Replication.Kv;
 
 namespace Replication.Grpc.Authorization;
 

@@ -2,7 +2,6 @@ using Grpc.Core;
 using Replication.Access.Binding;
 using Replication.Access.Rules;
 using Replication.Grpc.Api;
-using Replication.Sessions;
 
 namespace Replication.Grpc.Authorization;
 

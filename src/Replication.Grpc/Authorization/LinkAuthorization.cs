@@ -4,7 +4,6 @@ using Replication.Geo;
 using Replication.Geo.State;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Security;
-using Replication.Kv;
 using static Replication.Access.AccessRights;
 
 namespace Replication.Grpc.Authorization;

@@ -1,7 +1,6 @@
 using Replication.Access;
 using Replication.Access.Rules;
 using Replication.Grpc.Api.V1;
-using Replication.Kv;
 
 namespace Replication.Grpc.Authorization;
 

@@ -1,6 +1,5 @@
 using System.Security.Cryptography.X509Certificates;
 using Replication.Access;
-using Replication.Kv;
 
 namespace Replication.Grpc.Authorization;
 

@@ -2,7 +2,6 @@ using Grpc.Core;
 using Microsoft.AspNetCore.Http;
 using Replication.Groups.Resources;
 using Replication.Grpc.Api;
-using Replication.Grpc.Api.V1;
 
 namespace Replication.Grpc.Budgeting;
 

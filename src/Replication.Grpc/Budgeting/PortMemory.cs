@@ -6,7 +6,6 @@ using Microsoft.Extensions.Logging;
 using Replication.Groups.Resources;
 using Replication.Grpc.Buffering;
 using Replication.Grpc.Wire;
-using Replication.Kv;
 using Replication.Runtime;
 
 namespace Replication.Grpc.Budgeting;

@@ -1,9 +1,7 @@
 using Google.Protobuf.Collections;
-using Replication.Errors;
 using Replication.Groups.Resources;
 using Replication.Grpc.Api;
 using Replication.Grpc.Api.V1;
-using Replication.Kv;
 using Replication.Kv.Machine;
 using Replication.Kv.Shell;
 

@@ -4,7 +4,6 @@ using Grpc.Core;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Routing;
-using Replication.Access;
 using Replication.Groups.Resources;
 
 namespace Replication.Grpc.Dashboard;

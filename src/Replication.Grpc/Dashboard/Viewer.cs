@@ -3,7 +3,6 @@ using Microsoft.AspNetCore.Http;
 using Replication.Access;
 using Replication.Grpc.Authorization;
 using Replication.Grpc.Security;
-using Replication.Kv;
 
 namespace Replication.Grpc.Dashboard;
 

@@ -1,5 +1,3 @@
-using Replication.Access;
-using Replication.Errors;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Surveys;
 

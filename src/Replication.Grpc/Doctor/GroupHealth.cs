@@ -2,8 +2,6 @@ using Replication.Grpc.Api;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Surveys;
 using Replication.Raft;
-using Replication.Raft.Members;
-using CopyRule = Replication.CopyRule;
 using Membership = Replication.Raft.Membership;
 
 namespace Replication.Grpc.Doctor;

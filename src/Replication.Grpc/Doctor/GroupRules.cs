@@ -1,5 +1,4 @@
 using Replication.Grpc.Api.V1;
-using CopyRule = Replication.CopyRule;
 
 namespace Replication.Grpc.Doctor;
 

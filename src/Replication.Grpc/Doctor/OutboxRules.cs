@@ -1,5 +1,4 @@
 using Replication.Grpc.Api.V1;
-using Replication.Patterns.Collections;
 using Replication.Runtime;
 
 namespace Replication.Grpc.Doctor;

@@ -1,7 +1,6 @@
 using Replication.Grpc.Surveys;
 using Replication.Hosting;
 using Replication.Raft;
-using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 
 namespace Replication.Grpc.Doctor;

@@ -7,7 +7,6 @@ using Replication.Grpc.Authorization;
 using Replication.Grpc.Calls;
 using Replication.Grpc.Remote;
 using Replication.Invoking.Routing;
-using Replication.Kv;
 using PartitionName = Replication.Primitives.PartitionName;
 
 namespace Replication.Grpc.Forwarding;

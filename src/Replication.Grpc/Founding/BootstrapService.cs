@@ -1,7 +1,6 @@
 using Grpc.Core;
 using Replication.Cluster.Levels;
 using Replication.Cluster.Nodes.Shell;
-using Replication.Errors;
 using Replication.Grpc.Api.V1;
 using Replication.Raft.Primitives;
 

@@ -2,7 +2,6 @@ using System.Net;
 using System.Security.Authentication;
 using Grpc.Core;
 using Replication.Cluster.Nodes.Shell;
-using Replication.Errors;
 using Replication.Grpc.Api;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Calls;
@@ -10,7 +9,6 @@ using Replication.Grpc.Security;
 using Replication.Grpc.Wire;
 using Replication.Hosting;
 using Replication.Raft.Primitives;
-using Replication.Storage.Identity;
 
 namespace Replication.Grpc.Founding;
 

@@ -1,7 +1,6 @@
 using System.Net;
 using System.Net.Sockets;
 using Replication.Hosting;
-using Replication.Storage.Identity;
 
 namespace Replication.Grpc.Founding;
 

@@ -2,11 +2,9 @@ using Grpc.Core;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
 using Replication.Cluster.Nodes.Shell;
-using Replication.Errors;
 using Replication.Grpc.Security;
 using Replication.Hosting;
 using Replication.Raft.Primitives;
-using Replication.Storage.Identity;
 
 namespace Replication.Grpc.Founding;
 

@@ -1,12 +1,10 @@
 using Grpc.Core;
 using Replication.Access;
-using Replication.Errors;
 using Replication.Grpc.Api;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Authorization;
 using Replication.Grpc.Calls;
 using Replication.Grpc.Wire;
-using Replication.Kv;
 
 namespace Replication.Grpc.Gateways;
 

@@ -1,6 +1,4 @@
 using Microsoft.Extensions.Logging;
-using Replication.Errors;
-using Replication.Groups;
 using Replication.Hosting;
 using Replication.Raft.Primitives;
 

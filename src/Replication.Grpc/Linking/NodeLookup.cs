@@ -1,5 +1,4 @@
 using Replication.Geo.Shell;
-using Replication.Geo.State;
 using Replication.Grpc.Api;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Calls;

@@ -1,6 +1,5 @@
 using System.Security.Authentication;
 using Microsoft.Extensions.Logging;
-using Replication.Errors;
 using Replication.Hosting;
 using Replication.Storage.Identity;
 using Replication.Transport;

@@ -1,9 +1,7 @@
 using Microsoft.Extensions.Logging;
 using Replication.Hosting;
 using Replication.Raft;
-using Replication.Raft.Members;
 using Replication.Raft.Primitives;
-using Replication.Transport;
 
 namespace Replication.Grpc.Peers;
 

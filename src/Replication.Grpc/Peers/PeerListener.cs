@@ -6,7 +6,6 @@ using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Connections.Features;
 using Microsoft.AspNetCore.Http.Features;
 using Microsoft.Extensions.Logging;
-using Replication.Errors;
 using Replication.Grpc.Security;
 using Replication.Grpc.Serving;
 using Replication.Grpc.Wire;

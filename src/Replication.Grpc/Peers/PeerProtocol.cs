@@ -1,7 +1,6 @@
 using System.Buffers;
 using MessagePack;
 using Replication.Codecs;
-using Replication.Errors;
 using Replication.Grpc.Wire;
 using Replication.Hosting;
 using Replication.Raft.Primitives;

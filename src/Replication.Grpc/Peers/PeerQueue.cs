@@ -1,7 +1,6 @@
 using System.Threading.Channels;
 using Replication.Groups.Resources;
 using Replication.Hosting;
-using Replication.Transport;
 
 namespace Replication.Grpc.Peers;
 

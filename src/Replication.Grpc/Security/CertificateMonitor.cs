@@ -1,7 +1,6 @@
 using System.Diagnostics.Metrics;
 using System.Security.Cryptography.X509Certificates;
 using Microsoft.Extensions.Logging;
-using Replication.Diagnostics;
 
 namespace Replication.Grpc.Security;
 

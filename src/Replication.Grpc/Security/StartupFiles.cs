@@ -1,6 +1,5 @@
 using System.Collections.Concurrent;
 using System.Diagnostics.Metrics;
-using Replication.Diagnostics;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Authorization;
 

@@ -1,7 +1,6 @@
 using System.Buffers;
 using Google.Protobuf;
 using Grpc.Core;
-using Replication.Kv;
 
 namespace Replication.Grpc.Serving;
 

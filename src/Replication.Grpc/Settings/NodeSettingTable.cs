@@ -3,9 +3,7 @@ using System.Net;
 using Replication.Backup;
 using Replication.Hosting;
 using Replication.Raft.Primitives;
-using Replication.Raft.Quorums;
 using Replication.Settings;
-using Replication.Storage.Identity;
 using static Replication.Parsing.Quantities;
 using static Replication.Parsing.SettingText;
 

@@ -1,5 +1,4 @@
 using Replication.Hosting;
-using Replication.Kv;
 using Replication.Parsing;
 using Replication.Settings;
 using static Replication.Parsing.Quantities;

@@ -1,7 +1,6 @@
 using System.Security.Cryptography.X509Certificates;
 using Grpc.Core;
 using Replication.Access;
-using Replication.Errors;
 using Replication.Grpc.Api;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Authorization;
@@ -9,7 +8,6 @@ using Replication.Grpc.Security;
 using Replication.Grpc.Serving;
 using Replication.Hosting;
 using Replication.Raft.Primitives;
-using Replication.Storage.Engine;
 using Replication.Transport;
 
 namespace Replication.Grpc.Surveys;

@@ -1,14 +1,11 @@
 using Google.Protobuf;
 using Grpc.Core;
 using Replication.Backup.Format;
-using Replication.Errors;
 using Replication.Geo.State;
 using Replication.Groups.Resources;
 using Replication.Grpc.Api.V1;
 using Replication.Hosting;
 using Replication.Kv.Indexes;
-using Replication.Primitives;
-using Replication.Storage.Engine;
 using Replication.Storage.Engine.Snapshots;
 using static Replication.Grpc.Api.V1.HashDataResponse.Types;
 

@@ -10,7 +10,6 @@ using Replication.Log.Machine;
 using Replication.Raft;
 using Replication.Runtime;
 using Replication.Storage.Engine;
-using Replication.Storage.Identity;
 using Replication.Transport;
 using GroupStatus = Replication.Hosting.GroupStatus;
 

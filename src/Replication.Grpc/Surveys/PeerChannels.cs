@@ -4,7 +4,6 @@ using Replication.Grpc.Calls;
 using Replication.Grpc.Security;
 using Replication.Hosting;
 using Replication.Raft.Primitives;
-using Replication.Storage.Identity;
 
 namespace Replication.Grpc.Surveys;
 

@@ -1,14 +1,11 @@
 using Replication.Cluster.Nodes;
 using Replication.Cluster.Placement;
 using Replication.Cluster.Placement.Planning;
-using Replication.Groups;
 using Replication.Grpc.Api.V1;
 using Replication.Hosting;
 using Replication.Raft;
-using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using CatalogState = Replication.Cluster.Record.CatalogState;
-using CopyRule = Replication.CopyRule;
 
 namespace Replication.Grpc.Surveys;
 

@@ -1,7 +1,6 @@
 using Replication.Geo;
 using Replication.Grpc.Api.V1;
 using Replication.Hosting;
-using GroupKind = Replication.GroupKind;
 
 namespace Replication.Grpc.Surveys;
 

@@ -1,6 +1,5 @@
 using System.Buffers;
 using System.Buffers.Binary;
-using Replication.Errors;
 
 namespace Replication.Grpc.Wire;
 

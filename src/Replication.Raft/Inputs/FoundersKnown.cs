@@ -1,5 +1,3 @@
-using Replication.Raft.Members;
-
 namespace Replication.Raft.Inputs;
 
 /// <summary>A core that started without <see cref="RaftConfig.Founders"/> learns them. Ignored once it has members or

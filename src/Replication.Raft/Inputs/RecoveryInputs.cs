@@ -1,6 +1,3 @@
-using Replication.Raft.Members;
-using Replication.Raft.Primitives;
-
 namespace Replication.Raft.Inputs;
 
 /// <summary>A recovery raises the term, and writes entries as a leader of that term would.</summary>

@@ -1,5 +1,3 @@
-using Replication.Raft.Primitives;
-
 namespace Replication.Raft.Log;
 
 /// <summary>Payload sizes of the newest entries: those that a leader may still have to send.</summary>

@@ -1,5 +1,3 @@
-using Replication.Raft.Primitives;
-
 namespace Replication.Raft.Log;
 
 /// <summary>What was handed to this node's disk and what of it is durable.</summary>

@@ -1,5 +1,3 @@
-using Replication.Raft.Primitives;
-
 namespace Replication.Raft.Log;
 
 /// <summary>The term of each entry, kept as runs: a term begins once and its entries are neighbours.</summary>

@@ -1,5 +1,3 @@
-using Replication.Raft.Primitives;
-
 namespace Replication.Raft;
 
 /// <summary>

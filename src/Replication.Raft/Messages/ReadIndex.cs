@@ -1,5 +1,3 @@
-using Replication.Raft.Primitives;
-
 namespace Replication.Raft;
 
 /// <summary>A follower asks its leader for a read index (thesis §6.4).</summary>

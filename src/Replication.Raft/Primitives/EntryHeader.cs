@@ -1,5 +1,3 @@
-using Replication.Raft.Members;
-
 namespace Replication.Raft.Primitives;
 
 /// <summary>An entry without its payload.</summary>

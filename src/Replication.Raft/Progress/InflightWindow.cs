@@ -1,5 +1,4 @@
 using Replication.Raft.Log;
-using Replication.Raft.Primitives;
 
 namespace Replication.Raft.Progress;
 

@@ -1,5 +1,4 @@
 using Replication.Raft.Log;
-using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.Raft.Quorums;
 

@@ -1,7 +1,6 @@
 using System.ComponentModel;
 using System.Globalization;
 using Replication.Raft;
-using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 
 namespace Replication;

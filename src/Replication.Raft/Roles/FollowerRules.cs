@@ -1,6 +1,4 @@
-using Replication.Raft.Inputs;
 using Replication.Raft.Invariants;
-using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 
 namespace Replication.Raft.Roles;

@@ -1,5 +1,3 @@
-using Replication.Testing.Histories;
-
 namespace Replication.Testing.Checkers;
 
 /// <summary>The options of <see cref="HistoryChecks"/>.</summary>

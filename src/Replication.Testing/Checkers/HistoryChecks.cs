@@ -1,13 +1,6 @@
-using Replication.Testing.Checkers.Geo;
-using Replication.Testing.Checkers.Linearizability;
 using Replication.Testing.Checkers.Linearizability.Models;
-using Replication.Testing.Checkers.Logs;
 using Replication.Testing.Checkers.Replicas;
-using Replication.Testing.Checkers.Sessions;
-using Replication.Testing.Checkers.Stores;
 using Replication.Testing.Checkers.Streams;
-using Replication.Testing.Checkers.Transactions;
-using Replication.Testing.Histories;
 
 namespace Replication.Testing.Checkers;
 

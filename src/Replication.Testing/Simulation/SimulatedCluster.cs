@@ -1,6 +1,4 @@
-using Replication.Primitives;
 using Replication.Raft;
-using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.Testing.Simulation.Declaring;
 using Replication.Testing.Simulation.Encrypting;

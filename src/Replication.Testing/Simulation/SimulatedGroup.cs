@@ -1,8 +1,6 @@
 using System.Globalization;
 using Replication.Primitives;
 using Replication.Raft;
-using Replication.Raft.Members;
-using Replication.Raft.Primitives;
 using Replication.Testing.Simulation.Invariants;
 using Replication.Testing.Simulation.Nodes;
 using Replication.Testing.Simulation.Probes;

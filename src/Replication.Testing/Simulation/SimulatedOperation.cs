@@ -1,6 +1,5 @@
 using Replication.StateMachines;
 using Replication.Testing.Checkers;
-using Replication.Testing.Histories;
 
 namespace Replication.Testing.Simulation;
 

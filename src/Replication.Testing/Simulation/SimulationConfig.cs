@@ -1,5 +1,4 @@
 using Replication.Hosting;
-using Replication.Raft.Quorums;
 using Replication.Testing.Simulation.Clocks;
 using Replication.Testing.Simulation.Events;
 using Replication.Testing.Simulation.Networks;

@@ -1,12 +1,8 @@
 using Replication.Backup.Format;
 using Replication.Backup.Pruning;
 using Replication.Backup.Restoring;
-using Replication.Encryption;
-using Replication.Errors;
 using Replication.Hosting;
 using Replication.Storage.Encrypting;
-using Replication.Storage.Files;
-using Replication.Storage.Identity;
 
 namespace Replication.Backup;
 

@@ -1,9 +1,4 @@
-using Replication.Encryption;
 using Replication.Hosting;
-using Replication.Primitives;
-using Replication.Storage.Engine;
-using Replication.Storage.Identity;
-using Replication.Storage.Records;
 
 namespace Replication.Backup;
 

@@ -1,7 +1,5 @@
 using Microsoft.Extensions.Logging;
-using Replication.Primitives;
 using Replication.Raft;
-using Replication.Raft.Members;
 
 namespace Replication.Diagnostics;
 

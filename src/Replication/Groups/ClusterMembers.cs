@@ -1,9 +1,5 @@
 using Replication.Hosting;
-using Replication.Primitives;
 using Replication.Raft;
-using Replication.Raft.Members;
-using Replication.Storage.Identity;
-using Replication.Transport;
 
 namespace Replication.Groups;
 

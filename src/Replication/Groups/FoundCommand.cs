@@ -2,7 +2,6 @@ using Replication.Groups.Scheduling;
 using Replication.Primitives;
 using Replication.Raft;
 using Replication.Raft.Inputs;
-using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 
 namespace Replication.Groups;

@@ -1,5 +1,4 @@
 using Replication.Groups.Scheduling;
-using Replication.Primitives;
 
 namespace Replication.Groups;
 

@@ -1,4 +1,3 @@
-using Replication.Errors;
 using Replication.Groups.Applying;
 using Replication.Groups.Prefetching;
 using Replication.Groups.Scheduling;
@@ -6,11 +5,9 @@ using Replication.Groups.Snapshots;
 using Replication.Hosting;
 using Replication.Primitives;
 using Replication.Raft;
-using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.StateMachines;
 using Replication.Storage.Engine;
-using Replication.Storage.Files;
 using Replication.Storage.Identity;
 using Replication.Storage.Inspection;
 using Replication.Storage.Wal;

@@ -1,5 +1,4 @@
 using Replication.Diagnostics;
-using Replication.Errors;
 using Replication.Groups.Scheduling;
 using Replication.Raft;
 using Replication.Raft.Primitives;

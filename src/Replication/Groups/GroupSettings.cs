@@ -1,5 +1,4 @@
 using Replication.Groups.Snapshots;
-using Replication.Raft.Quorums;
 
 namespace Replication.Groups;
 

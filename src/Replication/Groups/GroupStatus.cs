@@ -1,7 +1,4 @@
-using Replication.Primitives;
 using Replication.Raft;
-using Replication.Raft.Primitives;
-using Replication.Raft.Quorums;
 
 namespace Replication.Hosting;
 

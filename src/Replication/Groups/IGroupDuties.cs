@@ -1,5 +1,4 @@
 using Replication.Groups.Scheduling;
-using Replication.Primitives;
 using Replication.Raft.Primitives;
 
 namespace Replication.Groups;

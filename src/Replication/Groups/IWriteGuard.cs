@@ -1,4 +1,3 @@
-using Replication.Primitives;
 using Replication.Raft.Primitives;
 
 namespace Replication.Groups;

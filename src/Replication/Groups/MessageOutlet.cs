@@ -3,9 +3,7 @@ using Replication.Groups.Scheduling;
 using Replication.Hosting;
 using Replication.Primitives;
 using Replication.Raft;
-using Replication.Raft.Inputs;
 using Replication.Raft.Primitives;
-using Replication.Transport;
 
 namespace Replication.Groups;
 

@@ -18,7 +18,6 @@ using Replication.Raft.Primitives;
 using Replication.StateMachines;
 using Replication.Storage.Identity;
 using Replication.Storage.Wal;
-using Replication.Transport;
 
 namespace Replication.Groups;
 

@@ -1,6 +1,5 @@
 using Microsoft.Extensions.Logging;
 using Replication.Diagnostics;
-using Replication.Errors;
 using Replication.Runtime;
 using Replication.Runtime.Scrubbing;
 using Replication.Storage.Encrypting;

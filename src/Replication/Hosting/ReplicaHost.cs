@@ -8,23 +8,16 @@ using Replication.Cluster.Record.Shell;
 using Replication.Cluster.Recovery.Shell;
 using Replication.Cluster.Standby.Shell;
 using Replication.Diagnostics;
-using Replication.Encryption;
-using Replication.Errors;
 using Replication.Geo;
 using Replication.Geo.Shell;
-using Replication.Groups;
 using Replication.Groups.Resources;
 using Replication.Invoking.Routing;
-using Replication.Kv;
-using Replication.Log;
 using Replication.Primitives;
 using Replication.Raft;
-using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.Runtime;
 using Replication.Runtime.Scrubbing;
 using Replication.StateMachines;
-using Replication.Storage.Identity;
 
 namespace Replication.Hosting;
 

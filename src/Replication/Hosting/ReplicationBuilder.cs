@@ -1,11 +1,6 @@
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.DependencyInjection.Extensions;
 using Replication.StateMachines;
-using Replication.Storage.Engine;
-using Replication.Storage.Files;
-using Replication.Storage.Identity;
-using Replication.Storage.Records;
-using Replication.Transport;
 
 namespace Replication.Hosting;
 

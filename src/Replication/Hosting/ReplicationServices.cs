@@ -5,11 +5,6 @@ using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
 using Microsoft.Extensions.Options;
 using Replication.Runtime;
-using Replication.Storage.Engine;
-using Replication.Storage.Files;
-using Replication.Storage.Identity;
-using Replication.Storage.Records;
-using Replication.Transport;
 
 namespace Replication.Hosting;
 

@@ -1,5 +1,3 @@
-using Replication.Kv;
-
 namespace Replication.Indexing;
 
 /// <summary>Which keys the entries of an index cover. The numbers are part of the format.</summary>

@@ -1,6 +1,5 @@
 using Replication.Errors;
 using Replication.Kv.Machine;
-using Replication.Primitives;
 using Replication.StateMachines;
 
 namespace Replication.Kv;

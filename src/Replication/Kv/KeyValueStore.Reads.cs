@@ -2,7 +2,6 @@ using System.Runtime.CompilerServices;
 using Replication.Groups.Shell;
 using Replication.Kv;
 using Replication.Kv.Shell;
-using Replication.Raft.Primitives;
 
 namespace Replication;
 

@@ -1,5 +1,4 @@
 using Replication.Groups.Shell;
-using Replication.Kv;
 using Replication.Kv.Leases;
 using Replication.Kv.Machine;
 using Replication.Kv.Shell;

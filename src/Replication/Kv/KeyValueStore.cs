@@ -10,12 +10,9 @@ using Replication.Kv.Machine;
 using Replication.Kv.Shell;
 using Replication.Kv.Transactions;
 using Replication.Kv.Watching;
-using Replication.Primitives;
 using Replication.Raft.Primitives;
-using Replication.Raft.Quorums;
 using Replication.Sessions;
 using Replication.StateMachines;
-using Replication.Storage.Engine;
 
 namespace Replication;
 

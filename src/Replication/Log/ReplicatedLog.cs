@@ -1,13 +1,9 @@
 using Replication.Codecs;
-using Replication.Errors;
 using Replication.Geo.Shell;
 using Replication.Groups.Shell;
-using Replication.Kv;
 using Replication.Log.Machine;
 using Replication.Log.Producing.Shell;
 using Replication.Log.Shell;
-using Replication.Primitives;
-using Replication.Raft.Quorums;
 using Replication.Sessions;
 using Replication.StateMachines;
 

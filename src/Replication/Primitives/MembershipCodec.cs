@@ -2,7 +2,6 @@ using System.Buffers;
 using MessagePack;
 using Replication.Codecs;
 using Replication.Raft;
-using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 
 namespace Replication.Primitives;

@@ -1,5 +1,3 @@
-using Replication.Primitives;
-
 namespace Replication.Kv.History;
 
 /// <summary>A revision, its log time, and the offset in the history stream at which its record ends.</summary>

@@ -1,11 +1,9 @@
 using Microsoft.Extensions.Logging;
 using Replication.Diagnostics;
-using Replication.Errors;
 using Replication.Groups.Clocks;
 using Replication.Groups.Shell;
 using Replication.Hosting;
 using Replication.Raft;
-using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.Storage.Identity;
 using Replication.Transport;

@@ -1,7 +1,6 @@
 using System.Collections.Concurrent;
 using Replication.Groups.Scheduling;
 using Replication.Groups.Shell;
-using Replication.Primitives;
 using Replication.Raft.Primitives;
 
 namespace Replication.Runtime;

@@ -2,7 +2,6 @@ using System.Diagnostics;
 using Microsoft.Extensions.Logging;
 using Replication.Diagnostics;
 using Replication.Encryption;
-using Replication.Errors;
 using Replication.Hosting;
 using Replication.Storage.Encrypting;
 using Replication.Storage.Identity;

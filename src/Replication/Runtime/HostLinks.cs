@@ -1,7 +1,6 @@
 using System.Diagnostics.Metrics;
 using Microsoft.Extensions.Logging;
 using Replication.Cluster.Nodes;
-using Replication.Diagnostics;
 using Replication.Geo;
 using Replication.Geo.Shell;
 using Replication.Geo.State;

@@ -6,13 +6,9 @@ using Replication.Groups.Snapshots;
 using Replication.Hosting;
 using Replication.Primitives;
 using Replication.Raft;
-using Replication.Raft.Members;
 using Replication.Raft.Primitives;
-using Replication.Raft.Quorums;
-using Replication.Storage.Files;
 using Replication.Storage.Identity;
 using Replication.Storage.Records;
-using Replication.Transport;
 
 namespace Replication.Runtime;
 

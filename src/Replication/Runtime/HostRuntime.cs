@@ -1,7 +1,6 @@
 using System.Collections.Concurrent;
 using System.Security.Cryptography;
 using Replication.Diagnostics;
-using Replication.Errors;
 using Replication.Groups;
 using Replication.Groups.Moving;
 using Replication.Groups.Repair;
@@ -9,9 +8,7 @@ using Replication.Groups.Resources;
 using Replication.Groups.Scheduling;
 using Replication.Groups.Shell;
 using Replication.Hosting;
-using Replication.Primitives;
 using Replication.Raft;
-using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.Runtime.Scrubbing;
 using Replication.Storage.Identity;

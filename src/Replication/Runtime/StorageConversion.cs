@@ -1,9 +1,7 @@
 using System.Globalization;
 using Microsoft.Extensions.Logging;
 using Replication.Diagnostics;
-using Replication.Errors;
 using Replication.Hosting;
-using Replication.Primitives;
 using Replication.Storage.Engine;
 using Replication.Storage.Files;
 using Replication.Storage.Identity;

@@ -1,7 +1,6 @@
 using MessagePack;
 using Replication.Codecs;
 using Replication.Geo.State;
-using Replication.Kv;
 using Replication.Kv.EtcdMode;
 using Replication.Kv.Machine;
 using Replication.Kv.Transactions;

@@ -1,6 +1,5 @@
 using System.Buffers.Binary;
 using System.Numerics;
-using Replication.Errors;
 using Replication.Hosting;
 using Replication.Storage.Files;
 using Replication.Storage.Records;

@@ -2,10 +2,8 @@ using System.Buffers;
 using System.Buffers.Binary;
 using System.IO.Hashing;
 using Replication.Hosting;
-using Replication.Kv;
 using Replication.Storage.Caching;
 using Replication.Storage.Engine;
-using Replication.Storage.Files;
 using Replication.Storage.Manifests;
 using Replication.Storage.Tables;
 

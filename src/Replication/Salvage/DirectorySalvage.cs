@@ -1,17 +1,12 @@
 using Replication.Backup.Format;
 using Replication.Cluster.Record;
-using Replication.Encryption;
-using Replication.Errors;
 using Replication.Hosting;
-using Replication.Primitives;
 using Replication.Raft;
-using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.Storage.Encrypting;
 using Replication.Storage.Files;
 using Replication.Storage.Identity;
 using Replication.Storage.Inspection;
-using Replication.Storage.Records;
 using Replication.Storage.Wal;
 
 namespace Replication.Salvage;

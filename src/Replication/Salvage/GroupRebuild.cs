@@ -1,11 +1,9 @@
 using System.Buffers;
 using Replication.Backup.Restoring;
-using Replication.Errors;
 using Replication.Geo.State;
 using Replication.Hosting;
 using Replication.Primitives;
 using Replication.Raft;
-using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.StateMachines;
 using Replication.Storage.Engine;

@@ -1,10 +1,8 @@
 using Replication.Backup.Restoring;
 using Replication.Cluster.Record;
-using Replication.Errors;
 using Replication.Hosting;
 using Replication.Primitives;
 using Replication.Raft;
-using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.StateMachines;
 using Replication.Storage.Engine;
@@ -13,7 +11,6 @@ using Replication.Storage.Identity;
 using Replication.Storage.Inspection;
 using Replication.Storage.Manifests;
 using Replication.Storage.Migration;
-using Replication.Storage.Records;
 using Replication.Storage.Snapshots;
 using Replication.Storage.Tables;
 using Replication.Storage.Wal;

@@ -1,6 +1,4 @@
 using Replication.Hosting;
-using Replication.Kv;
-using Replication.Storage.Identity;
 
 namespace Replication.Salvage;
 

@@ -1,12 +1,10 @@
 using Replication.Cluster.Levels;
 using Replication.Geo.State;
 using Replication.Hosting;
-using Replication.Kv;
 using Replication.Kv.History;
 using Replication.Kv.Indexes;
 using Replication.Kv.Leases;
 using Replication.Kv.Machine;
-using Replication.Raft.Primitives;
 using Replication.StateMachines;
 using Replication.Storage.Engine;
 using Replication.Storage.Identity;

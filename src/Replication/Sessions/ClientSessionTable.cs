@@ -1,5 +1,3 @@
-using Replication.Primitives;
-
 namespace Replication.Sessions;
 
 /// <summary>The client sessions of a group, part of its replicated state (thesis §6.3): equal on all replicas at equal

@@ -1,8 +1,6 @@
 using System.Buffers.Binary;
 using MessagePack;
 using Replication.Codecs;
-using Replication.Primitives;
-using Replication.Raft.Primitives;
 
 namespace Replication.Sessions;
 

@@ -1,5 +1,3 @@
-using Replication.Primitives;
-
 namespace Replication.Sessions;
 
 /// <summary>One client session: its floor and the results above it, in a ring by sequence.</summary>

@@ -1,5 +1,3 @@
-using Replication.Raft.Primitives;
-
 namespace Replication.Sessions;
 
 /// <summary>The latest large results of stamped writes in all groups of a node. Thread-safe.</summary>

@@ -1,6 +1,3 @@
-using Replication.Primitives;
-using Replication.Raft.Primitives;
-
 namespace Replication.Sessions;
 
 /// <summary>What is to be done with a command that has a request id.</summary>

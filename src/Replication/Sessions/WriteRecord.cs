@@ -1,7 +1,5 @@
 using System.Buffers.Binary;
 using Replication.Codecs;
-using Replication.Primitives;
-using Replication.Raft.Primitives;
 
 namespace Replication.Sessions;
 

@@ -1,9 +1,6 @@
 using System.Buffers;
 using System.Runtime.CompilerServices;
 using Replication.Codecs;
-using Replication.Errors;
-using Replication.Primitives;
-using Replication.Raft.Primitives;
 
 namespace Replication.StateMachines;
 

@@ -1,6 +1,4 @@
 using System.Buffers;
-using Replication.Errors;
-using Replication.Raft.Primitives;
 using Replication.Sessions;
 
 namespace Replication.StateMachines;

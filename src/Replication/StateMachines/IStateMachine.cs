@@ -1,6 +1,4 @@
 using System.Buffers;
-using Replication.Primitives;
-using Replication.Raft.Primitives;
 
 namespace Replication.StateMachines;
 

@@ -1,5 +1,3 @@
-using Replication.Errors;
-
 namespace Replication.StateMachines;
 
 /// <summary>Restores a custom state machine, and refuses a restore that skipped a part of the snapshot.</summary>

@@ -2,8 +2,6 @@ using System.Buffers;
 using System.IO.Hashing;
 using MessagePack;
 using Replication.Codecs;
-using Replication.Errors;
-using Replication.Raft.Primitives;
 using Replication.Sessions;
 
 namespace Replication.StateMachines;

@@ -1,5 +1,4 @@
 using Replication.Hosting;
-using Replication.Primitives;
 using Replication.Raft.Primitives;
 
 namespace Replication.Transport;

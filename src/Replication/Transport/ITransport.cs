@@ -1,6 +1,4 @@
 using Replication.Raft.Primitives;
-using Replication.Storage.Identity;
-using Replication.Transport;
 
 namespace Replication.Hosting;
 

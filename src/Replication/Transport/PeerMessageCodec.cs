@@ -2,7 +2,6 @@ using System.Buffers;
 using MessagePack;
 using Replication.Cluster.Levels;
 using Replication.Codecs;
-using Replication.Errors;
 using Replication.Transport;
 
 namespace Replication.Hosting;

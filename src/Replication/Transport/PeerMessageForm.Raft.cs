@@ -1,5 +1,4 @@
 using Replication.Codecs;
-using Replication.Errors;
 using Replication.Hosting;
 using Replication.Primitives;
 using Replication.Raft;

@@ -1,6 +1,4 @@
 using Replication.Codecs;
-using Replication.Errors;
-using Replication.Primitives;
 
 namespace Replication.Transport;
 

@@ -1,8 +1,5 @@
 using Replication.Codecs;
-using Replication.Errors;
 using Replication.Hosting;
-using Replication.Primitives;
-using Replication.Raft.Primitives;
 
 namespace Replication.Transport;
 

@@ -1,11 +1,7 @@
 using Replication.Codecs;
-using Replication.Errors;
 using Replication.Hosting;
-using Replication.Primitives;
 using Replication.Raft;
-using Replication.Raft.Members;
 using Replication.Raft.Primitives;
-using Replication.Raft.Quorums;
 
 namespace Replication.Transport;
 

@@ -1,5 +1,4 @@
 using Replication.Hosting;
-using Replication.Primitives;
 
 namespace Replication.Transport;
 

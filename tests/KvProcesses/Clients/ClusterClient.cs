@@ -3,9 +3,7 @@ using System.Diagnostics;
 using KvProcesses.Processes;
 using Replication;
 using Replication.Geo;
-using Replication.Grpc;
 using Replication.Hosting;
-using Replication.Kv;
 
 namespace KvProcesses.Clients;
 

@@ -3,8 +3,6 @@ using Grpc.Core;
 using Grpc.Net.Client;
 using Replication;
 using Replication.Grpc.Api.V1;
-using Replication.Kv;
-using Replication.Raft.Primitives;
 using ReadLevel = Replication.Grpc.Api.V1.ReadLevel;
 
 namespace KvProcesses.Clients;

@@ -1,7 +1,5 @@
 using KvProcesses.Clients;
 using Replication;
-using Replication.Errors;
-using Replication.Kv;
 
 namespace KvProcesses.Verification;
 

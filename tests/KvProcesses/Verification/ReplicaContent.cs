@@ -2,7 +2,6 @@ using System.Buffers.Binary;
 using System.Security.Cryptography;
 using KvProcesses.Clients;
 using Replication;
-using Replication.Kv;
 
 namespace KvProcesses.Verification;
 

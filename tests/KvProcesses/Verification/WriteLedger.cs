@@ -1,6 +1,4 @@
 using Replication;
-using Replication.Kv;
-using Replication.Primitives;
 
 namespace KvProcesses.Verification;
 

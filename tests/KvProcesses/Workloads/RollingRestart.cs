@@ -3,9 +3,6 @@ using System.Diagnostics;
 using KvProcesses.Clients;
 using KvProcesses.Processes;
 using Replication;
-using Replication.Grpc;
-using Replication.Kv;
-using Replication.Primitives;
 
 namespace KvProcesses.Workloads;
 

@@ -1,10 +1,6 @@
 using System.Collections.Concurrent;
 using KvProcesses.Verification;
 using Replication;
-using Replication.Errors;
-using Replication.Grpc;
-using Replication.Kv;
-using Replication.Primitives;
 
 namespace KvProcesses.Workloads;
 

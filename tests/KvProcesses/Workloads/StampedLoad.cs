@@ -3,9 +3,6 @@ using System.Text;
 using KvProcesses.Clients;
 using KvProcesses.Verification;
 using Replication;
-using Replication.Errors;
-using Replication.Kv;
-using Replication.Primitives;
 
 namespace KvProcesses.Workloads;
 

@@ -2,7 +2,6 @@ using Microsoft.Extensions.Caching.Distributed;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Time.Testing;
 using Replication.Caching;
-using Replication.Kv;
 using Replication.Stores;
 using static Replication.AspNetCore.Tests.Waiting;
 

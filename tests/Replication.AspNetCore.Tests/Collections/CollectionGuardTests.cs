@@ -1,6 +1,3 @@
-using Replication.Kv;
-using Replication.Log;
-
 namespace Replication.AspNetCore.Tests.Collections;
 
 [Collection(nameof(SharedCluster))]

@@ -1,8 +1,5 @@
 using System.Text.Json;
-using Replication.Kv;
-using Replication.Log;
 using Replication.Patterns.Collections;
-using Replication.Primitives;
 
 namespace Replication.AspNetCore.Tests.Collections;
 

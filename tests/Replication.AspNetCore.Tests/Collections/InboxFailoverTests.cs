@@ -1,8 +1,6 @@
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Replication.AspNetCore.Tests.Standby;
-using Replication.Kv;
-using Replication.Log;
 using Replication.Primitives;
 
 namespace Replication.AspNetCore.Tests.Collections;

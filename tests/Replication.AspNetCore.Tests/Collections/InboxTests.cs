@@ -1,8 +1,5 @@
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
-using Replication.Errors;
-using Replication.Kv;
-using Replication.Log;
 using Replication.Patterns.Collections;
 
 namespace Replication.AspNetCore.Tests.Collections;

@@ -2,8 +2,6 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using Replication.Geo;
-using Replication.Grpc;
-using Replication.Kv;
 
 namespace Replication.AspNetCore.Tests.Collections;
 

@@ -2,7 +2,6 @@ using System.Globalization;
 using System.Linq.Expressions;
 using System.Text.Json;
 using System.Text.Json.Serialization;
-using Replication.Kv;
 
 namespace Replication.AspNetCore.Tests.Collections;
 

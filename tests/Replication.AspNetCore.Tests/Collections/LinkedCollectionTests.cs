@@ -1,9 +1,6 @@
 using Microsoft.Extensions.Hosting;
 using Replication.Geo;
-using Replication.Grpc;
 using Replication.Invoking;
-using Replication.Kv;
-using Replication.TestSupport;
 
 namespace Replication.AspNetCore.Tests.Collections;
 

@@ -1,5 +1,4 @@
 using Recipes;
-using Replication.Log;
 
 namespace Replication.AspNetCore.Tests.Collections;
 

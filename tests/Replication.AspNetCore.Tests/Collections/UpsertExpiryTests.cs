@@ -1,6 +1,5 @@
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Time.Testing;
-using Replication.Kv;
 using static Replication.AspNetCore.Tests.Waiting;
 
 namespace Replication.AspNetCore.Tests.Collections;

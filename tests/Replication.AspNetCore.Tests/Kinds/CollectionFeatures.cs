@@ -1,7 +1,5 @@
 using System.Collections.Concurrent;
 using Microsoft.Extensions.DependencyInjection;
-using Replication.Kv;
-using Replication.Log;
 using static Replication.AspNetCore.Tests.Kinds.Feature;
 using static Replication.AspNetCore.Tests.Kinds.HelperFeatures;
 

@@ -1,5 +1,3 @@
-using Replication.Errors;
-
 namespace Replication.AspNetCore.Tests.Kinds;
 
 /// <summary>A row of the manual's table.</summary>

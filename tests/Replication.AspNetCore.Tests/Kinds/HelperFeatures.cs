@@ -4,8 +4,6 @@ using Microsoft.AspNetCore.DataProtection;
 using Microsoft.Extensions.Caching.Distributed;
 using Microsoft.Extensions.DependencyInjection;
 using Replication.Federation;
-using Replication.Kv;
-using Replication.Log;
 using static Replication.AspNetCore.Tests.Kinds.Feature;
 
 namespace Replication.AspNetCore.Tests.Kinds;

@@ -7,12 +7,8 @@ using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using Replication.Federation;
 using Replication.Geo;
-using Replication.Grpc;
 using Replication.Hosting;
-using Replication.Kv;
-using Replication.Log;
 using Replication.Middleware;
-using Replication.Primitives;
 using Replication.Stores;
 
 namespace Replication.AspNetCore.Tests.Kinds;

@@ -3,7 +3,6 @@ using Replication.Federation;
 using Replication.Geo;
 using Replication.Grpc;
 using Replication.Hosting;
-using Replication.Primitives;
 
 namespace Replication.AspNetCore.Tests.Kinds;
 

@@ -3,7 +3,6 @@ using System.Text;
 using Recipes;
 using Replication.AspNetCore.Tests.Values;
 using Replication.Indexing;
-using Replication.Kv;
 
 namespace Replication.AspNetCore.Tests.Migrations;
 

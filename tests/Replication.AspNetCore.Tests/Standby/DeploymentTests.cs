@@ -3,10 +3,7 @@ using Microsoft.AspNetCore.DataProtection;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
 using Microsoft.Extensions.Hosting;
-using Replication.Errors;
-using Replication.Grpc;
 using Replication.Grpc.Settings;
-using Replication.Kv;
 
 namespace Replication.AspNetCore.Tests.Standby;
 

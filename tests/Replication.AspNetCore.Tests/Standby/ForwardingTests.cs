@@ -1,16 +1,10 @@
 using System.Net;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.Extensions.Caching.Distributed;
-using Replication.Access;
-using Replication.Errors;
-using Replication.Grpc;
 using Replication.Grpc.Settings;
 using Replication.Grpc.Tests.Security;
 using Replication.Hosting;
-using Replication.Kv;
-using Replication.Log;
 using Replication.Primitives;
-using Replication.Sessions;
 
 namespace Replication.AspNetCore.Tests.Standby;
 

@@ -6,9 +6,6 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using Replication.Geo;
-using Replication.Grpc;
-using Replication.Kv;
-using Replication.Log;
 
 namespace Replication.AspNetCore.Tests.Standby;
 

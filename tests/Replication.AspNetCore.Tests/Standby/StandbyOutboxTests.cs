@@ -4,13 +4,10 @@ using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Time.Testing;
 using Replication.Geo;
-using Replication.Grpc;
 using Replication.Hosting;
-using Replication.Kv;
 using Replication.Log;
 using Replication.Patterns.Collections;
 using Replication.Patterns.Transfer;
-using Replication.Primitives;
 
 namespace Replication.AspNetCore.Tests.Standby;
 

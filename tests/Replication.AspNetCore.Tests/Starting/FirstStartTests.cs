@@ -5,8 +5,6 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using Replication.AspNetCore.Tests.Standby;
-using Replication.Grpc;
-using Replication.Kv;
 
 namespace Replication.AspNetCore.Tests.Starting;
 

@@ -1,8 +1,6 @@
 using System.Diagnostics;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
-using Replication.Grpc;
-using Replication.Log;
 
 namespace Replication.AspNetCore.Tests.Starting;
 

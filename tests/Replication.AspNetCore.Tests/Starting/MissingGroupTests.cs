@@ -1,9 +1,6 @@
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
-using Replication.Errors;
 using Replication.Hosting;
-using Replication.Kv;
-using Replication.Primitives;
 
 namespace Replication.AspNetCore.Tests.Starting;
 

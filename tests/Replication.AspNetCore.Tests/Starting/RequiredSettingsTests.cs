@@ -5,8 +5,6 @@ using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Options;
-using Replication.Errors;
-using Replication.Grpc;
 
 namespace Replication.AspNetCore.Tests.Starting;
 

@@ -1,8 +1,6 @@
 using System.Reflection;
 using Microsoft.Extensions.DependencyInjection;
-using Replication.Errors;
 using Replication.Log;
-using Replication.Primitives;
 
 namespace Replication.AspNetCore.Tests.Transfer;
 

@@ -1,6 +1,4 @@
 using Microsoft.Extensions.Time.Testing;
-using Replication.Errors;
-using Replication.Kv;
 
 namespace Replication.AspNetCore.Tests.Transfer;
 

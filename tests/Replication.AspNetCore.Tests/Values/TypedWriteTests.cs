@@ -1,5 +1,4 @@
 using System.Text.Json.Serialization;
-using Replication.Kv;
 
 namespace Replication.AspNetCore.Tests.Values;
 

@@ -6,9 +6,6 @@ using Replication.Etcd;
 using Replication.Faster;
 using Replication.Grpc;
 using Replication.Hosting;
-using Replication.Storage.Engine;
-using Replication.Storage.Files;
-using Replication.Storage.Identity;
 
 namespace Replication.Compatibility.Tests.Support;
 

@@ -1,6 +1,4 @@
 using Replication.CrashImages.Subjects;
-using Replication.Errors;
-using Replication.Testing.Disks;
 using Replication.Testing.Simulation;
 
 namespace Replication.CrashImages.Exploring;

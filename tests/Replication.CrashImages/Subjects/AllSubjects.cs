@@ -1,6 +1,5 @@
 using Replication.Faster;
 using Replication.Hosting;
-using Replication.Storage.Records;
 
 namespace Replication.CrashImages.Subjects;
 

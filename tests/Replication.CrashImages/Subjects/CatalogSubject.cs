@@ -1,7 +1,5 @@
-using Replication.Primitives;
 using Replication.Storage.Files;
 using Replication.Storage.Identity;
-using Replication.Testing.Disks;
 using Replication.Testing.Simulation;
 
 namespace Replication.CrashImages.Subjects;

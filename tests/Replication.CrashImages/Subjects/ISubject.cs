@@ -1,4 +1,3 @@
-using Replication.Testing.Disks;
 using Replication.Testing.Simulation;
 
 namespace Replication.CrashImages.Subjects;

@@ -1,7 +1,6 @@
 using Replication.Hosting;
 using Replication.Raft.Primitives;
 using Replication.Storage.Identity;
-using Replication.Testing.Disks;
 using Replication.Testing.Simulation;
 
 namespace Replication.CrashImages.Subjects;

@@ -1,8 +1,5 @@
 using System.Globalization;
 using Replication.Hosting;
-using Replication.Storage.Files;
-using Replication.Storage.Records;
-using Replication.Testing.Disks;
 using Replication.Testing.Simulation;
 
 namespace Replication.CrashImages.Subjects;

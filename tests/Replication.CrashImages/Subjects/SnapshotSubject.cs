@@ -1,11 +1,8 @@
 using System.Buffers;
 using System.Globalization;
 using Replication.Hosting;
-using Replication.Primitives;
-using Replication.Raft.Primitives;
 using Replication.StateMachines;
 using Replication.Storage.Snapshots;
-using Replication.Testing.Disks;
 using Replication.Testing.Simulation;
 
 namespace Replication.CrashImages.Subjects;

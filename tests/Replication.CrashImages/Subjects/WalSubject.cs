@@ -3,10 +3,8 @@ using System.Text;
 using Replication.Hosting;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
-using Replication.Storage.Files;
 using Replication.Storage.Records;
 using Replication.Storage.Wal;
-using Replication.Testing.Disks;
 using Replication.Testing.Simulation;
 
 namespace Replication.CrashImages.Subjects;

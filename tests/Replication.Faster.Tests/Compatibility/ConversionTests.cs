@@ -1,5 +1,4 @@
 using Replication.CrashImages.Exploring;
-using Replication.Errors;
 using Replication.Hosting;
 using Replication.Storage.Engine;
 using Replication.Storage.Engine.Snapshots;
@@ -8,9 +7,7 @@ using Replication.Storage.Identity;
 using Replication.Storage.Inspection;
 using Replication.Storage.Manifests;
 using Replication.Storage.Migration;
-using Replication.Storage.Records;
 using Replication.Storage.Tables;
-using Replication.Testing.Disks;
 using Replication.Testing.Simulation;
 
 namespace Replication.Faster.Tests.Compatibility;

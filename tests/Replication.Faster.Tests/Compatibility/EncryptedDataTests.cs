@@ -1,7 +1,6 @@
 using System.Formats.Tar;
 using System.IO.Compression;
 using System.Text.Json;
-using Replication.Encryption;
 using Replication.Hosting;
 using static Replication.Faster.Tests.Compatibility.FixtureCluster;
 

@@ -1,14 +1,7 @@
 using System.Security.Cryptography;
 using System.Text;
 using Replication.Hosting;
-using Replication.Kv;
-using Replication.Log;
-using Replication.Primitives;
 using Replication.Raft.Primitives;
-using Replication.Sessions;
-using Replication.Storage.Files;
-using Replication.Storage.Identity;
-using Replication.Transport.InMemory;
 
 namespace Replication.Faster.Tests.Compatibility;
 

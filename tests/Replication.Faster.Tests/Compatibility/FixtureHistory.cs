@@ -1,7 +1,5 @@
 using System.Security.Cryptography;
 using Replication.Hosting;
-using Replication.Kv;
-using Replication.Primitives;
 
 namespace Replication.Faster.Tests.Compatibility;
 

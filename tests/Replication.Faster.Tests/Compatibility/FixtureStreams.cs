@@ -1,6 +1,5 @@
 using System.Text.Json;
 using Replication.Hosting;
-using Replication.Log;
 using static Replication.Faster.Tests.Compatibility.FixtureCluster;
 
 namespace Replication.Faster.Tests.Compatibility;

@@ -3,8 +3,6 @@ using System.Globalization;
 using System.IO.Compression;
 using System.Text.Json;
 using Replication.Hosting;
-using Replication.Kv;
-using Replication.Log;
 using static Replication.Faster.Tests.Compatibility.FixtureCluster;
 
 namespace Replication.Faster.Tests.Compatibility;

@@ -1,9 +1,6 @@
 using Replication.Hosting;
-using Replication.Storage.Files;
-using Replication.Storage.Records;
 using Replication.Testing.Conformance;
 using Replication.Testing.Conformance.Records;
-using Replication.Testing.Disks;
 using Replication.Testing.Simulation;
 using Replication.Tests.Storage.Records;
 

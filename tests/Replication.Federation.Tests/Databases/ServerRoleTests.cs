@@ -1,5 +1,4 @@
 using Replication.Federation.Databases;
-using Replication.Kv;
 
 namespace Replication.Federation.Tests.Databases;
 

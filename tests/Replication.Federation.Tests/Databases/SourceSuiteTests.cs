@@ -1,9 +1,7 @@
 using System.Collections.Concurrent;
 using System.IO.Enumeration;
 using System.Text;
-using Replication.Kv;
 using Replication.Testing.Conformance;
-using Replication.Testing.Conformance.Stores;
 
 namespace Replication.Federation.Tests.Databases;
 

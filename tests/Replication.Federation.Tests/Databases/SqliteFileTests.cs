@@ -1,5 +1,4 @@
 using Microsoft.Data.Sqlite;
-using Replication.Errors;
 using Replication.Federation.Sqlite;
 
 namespace Replication.Federation.Tests.Databases;

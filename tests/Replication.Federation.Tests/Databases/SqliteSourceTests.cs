@@ -1,9 +1,6 @@
 using Microsoft.Data.Sqlite;
-using Replication.Errors;
 using Replication.Federation.Sqlite;
-using Replication.Kv;
 using Replication.Testing.Conformance;
-using Replication.Testing.Conformance.Stores;
 
 namespace Replication.Federation.Tests.Databases;
 

@@ -1,8 +1,6 @@
 using System.Linq.Expressions;
 using System.Text.Json;
 using System.Text.Json.Serialization.Metadata;
-using Replication.Kv;
-using Replication.Log;
 
 namespace Replication.Generated;
 

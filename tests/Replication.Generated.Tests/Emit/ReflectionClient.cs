@@ -1,5 +1,3 @@
-using Replication.Log;
-
 namespace Replication.Generated;
 
 /// <summary>Adds the calls that need reflection: those without metadata, and MessagePack.</summary>

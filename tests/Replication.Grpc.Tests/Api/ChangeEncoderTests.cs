@@ -1,6 +1,5 @@
 using Google.Protobuf;
 using Replication.Grpc.Api;
-using Replication.Kv;
 using ChangesRequest = Replication.Grpc.Api.V1.ChangesRequest;
 
 namespace Replication.Grpc.Tests.Api;

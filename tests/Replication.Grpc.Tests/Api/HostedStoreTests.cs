@@ -1,9 +1,4 @@
-using Replication.Errors;
 using Replication.Hosting;
-using Replication.Kv;
-using Replication.Primitives;
-using Replication.Sessions;
-using Replication.Storage.Identity;
 
 namespace Replication.Grpc.Tests.Api;
 

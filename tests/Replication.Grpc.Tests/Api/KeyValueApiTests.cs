@@ -1,14 +1,11 @@
 using Google.Protobuf;
 using Grpc.Core;
-using Replication.Errors;
 using Replication.Grpc.Api;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Calls;
 using Replication.Grpc.Remote;
 using Replication.Hosting;
-using Replication.Kv;
 using Replication.Raft.Primitives;
-using Replication.Storage.Identity;
 using StoreReason = Replication.RejectReason;
 using WireOutcome = Replication.Grpc.Api.V1.WriteOutcome;
 using WireReason = Replication.Grpc.Api.V1.RejectReason;

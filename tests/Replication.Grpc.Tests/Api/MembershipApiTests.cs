@@ -1,17 +1,13 @@
 using Google.Protobuf;
 using Grpc.Core;
-using Replication.Errors;
 using Replication.Grpc.Api;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Calls;
 using Replication.Grpc.Remote;
 using Replication.Hosting;
 using Replication.Raft;
-using Replication.Raft.Members;
 using Replication.Raft.Primitives;
-using Replication.Storage.Identity;
 using Membership = Replication.Raft.Membership;
-using RejectReason = Replication.RejectReason;
 
 namespace Replication.Grpc.Tests.Api;
 

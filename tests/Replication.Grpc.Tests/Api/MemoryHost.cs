@@ -1,13 +1,7 @@
-using Replication.Errors;
 using Replication.Grpc.Api;
-using Replication.Groups;
 using Replication.Hosting;
-using Replication.Kv;
-using Replication.Primitives;
 using Replication.Raft;
-using Replication.Raft.Members;
 using Replication.Raft.Primitives;
-using Replication.Raft.Quorums;
 using Replication.Sessions;
 
 namespace Replication.Grpc.Tests.Api;

@@ -1,10 +1,5 @@
 using Replication.Hosting;
-using Replication.Primitives;
-using Replication.Raft.Primitives;
 using Replication.StateMachines;
-using Replication.Storage.Engine;
-using Replication.Storage.Files;
-using Replication.Storage.Records;
 
 namespace Replication.Grpc.Tests.Api;
 

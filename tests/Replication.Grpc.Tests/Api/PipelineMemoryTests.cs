@@ -1,6 +1,5 @@
 using Google.Protobuf;
 using Replication.Grpc.Api.V1;
-using Replication.Kv;
 
 namespace Replication.Grpc.Tests.Api;
 

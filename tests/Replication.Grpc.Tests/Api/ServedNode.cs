@@ -2,7 +2,6 @@ using System.Net;
 using Replication.Grpc.Calls;
 using Replication.Grpc.Tests.Peers;
 using Replication.Hosting;
-using Replication.Storage.Identity;
 
 namespace Replication.Grpc.Tests.Api;
 

@@ -1,7 +1,6 @@
 using System.Collections.Concurrent;
 using Google.Protobuf;
 using Grpc.Core;
-using Replication.Errors;
 using Replication.Grpc.Api.V1;
 
 namespace Replication.Grpc.Tests.Api;

@@ -3,11 +3,6 @@ using Replication.Backup;
 using Replication.Grpc.Tests.Linking;
 using Replication.Grpc.Tests.Security;
 using Replication.Hosting;
-using Replication.Kv;
-using Replication.Primitives;
-using Replication.Sessions;
-using Replication.Storage.Files;
-using Replication.Storage.Identity;
 
 namespace Replication.Grpc.Tests.Authorization;
 

@@ -1,7 +1,4 @@
-using Replication.Kv;
 using Replication.Kv.Transactions;
-using Replication.Primitives;
-using Replication.Sessions;
 
 namespace Replication.Grpc.Tests.Authorization;
 

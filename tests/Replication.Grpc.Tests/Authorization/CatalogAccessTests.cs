@@ -1,10 +1,7 @@
 using Grpc.Core;
-using Replication.Errors;
 using Replication.Grpc.Api.V1;
 using Replication.Hosting;
-using Replication.Kv;
 using CatalogClient = Replication.Grpc.Api.V1.Catalog.CatalogClient;
-using GroupKind = Replication.GroupKind;
 
 namespace Replication.Grpc.Tests.Authorization;
 

@@ -7,7 +7,6 @@ using Microsoft.AspNetCore.Hosting;
 using Microsoft.AspNetCore.Http;
 using Microsoft.IdentityModel.Tokens;
 using Replication.Access;
-using Replication.Errors;
 using Replication.Grpc.Authentication;
 using Replication.Grpc.Tests.Stores;
 

@@ -1,10 +1,8 @@
 using Google.Protobuf;
 using Grpc.Core;
-using Replication.Diagnostics;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Tests.Peers;
 using Replication.Grpc.Tests.Telemetry;
-using Replication.Kv;
 
 namespace Replication.Grpc.Tests.Authorization;
 

@@ -1,5 +1,4 @@
 using Replication.Grpc.Wire;
-using Replication.Kv;
 
 namespace Replication.Grpc.Tests.Authorization;
 

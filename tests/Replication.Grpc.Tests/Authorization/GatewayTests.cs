@@ -1,7 +1,5 @@
 using Replication.Access;
-using Replication.Errors;
 using Replication.Grpc.Tests.Stores;
-using Replication.Kv;
 
 namespace Replication.Grpc.Tests.Authorization;
 

@@ -6,8 +6,6 @@ using Replication.Grpc.Tests.Peers;
 using Replication.Grpc.Tests.Security;
 using Replication.Grpc.Tests.Stores;
 using Replication.Hosting;
-using Replication.Kv;
-using Replication.Storage.Identity;
 
 namespace Replication.Grpc.Tests.Authorization;
 

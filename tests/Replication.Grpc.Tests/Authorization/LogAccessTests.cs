@@ -1,5 +1,4 @@
 using Replication.Access;
-using Replication.Log;
 
 namespace Replication.Grpc.Tests.Authorization;
 

@@ -5,7 +5,6 @@ using Replication.Grpc.Tests.Linking;
 using Replication.Grpc.Tests.Security;
 using Replication.Grpc.Tests.Stores;
 using Replication.Hosting;
-using Replication.Kv;
 
 namespace Replication.Grpc.Tests.Authorization;
 

@@ -11,7 +11,6 @@ using Replication.Grpc.Authorization;
 using Replication.Grpc.Serving;
 using Replication.Grpc.Tests.Peers;
 using Replication.Hosting;
-using Replication.Storage.Files;
 
 namespace Replication.Grpc.Tests.Authorization;
 

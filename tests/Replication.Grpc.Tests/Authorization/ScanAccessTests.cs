@@ -1,5 +1,3 @@
-using Replication.Kv;
-
 namespace Replication.Grpc.Tests.Authorization;
 
 public sealed class ScanAccessTests : GuardedNodeTest

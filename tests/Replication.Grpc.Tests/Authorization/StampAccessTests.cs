@@ -1,7 +1,6 @@
 using Google.Protobuf;
 using Grpc.Core;
 using Replication.Grpc.Api.V1;
-using Replication.Kv;
 
 namespace Replication.Grpc.Tests.Authorization;
 

@@ -7,7 +7,6 @@ using Replication.Geo;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Tests.Linking;
 using Replication.Grpc.Tests.Security;
-using Replication.Kv;
 
 namespace Replication.Grpc.Tests.Authorization;
 

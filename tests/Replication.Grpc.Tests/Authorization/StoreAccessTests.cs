@@ -1,7 +1,6 @@
 using Grpc.Core;
 using Replication.Access;
 using Replication.Grpc.Tests.Stores;
-using Replication.Kv;
 using LogClient = Replication.Grpc.Api.V1.Log.LogClient;
 
 namespace Replication.Grpc.Tests.Authorization;

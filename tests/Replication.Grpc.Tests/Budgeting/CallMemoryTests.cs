@@ -6,7 +6,6 @@ using Replication.Groups.Resources;
 using Replication.Grpc.Api;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Tests.Calls;
-using Replication.Kv;
 using Replication.Runtime;
 using LogClient = Replication.Grpc.Api.V1.Log.LogClient;
 

@@ -12,7 +12,6 @@ using Replication.Grpc.Serving;
 using Replication.Grpc.Tests.Api;
 using Replication.Grpc.Tests.Peers;
 using Replication.Hosting;
-using Replication.Storage.Identity;
 
 namespace Replication.Grpc.Tests.Calls;
 

@@ -7,9 +7,6 @@ using Replication.Grpc.Remote;
 using Replication.Grpc.Tests.Peers;
 using Replication.Grpc.Tests.Remote;
 using Replication.Hosting;
-using Replication.Kv;
-using Replication.Storage.Identity;
-using WriteOutcome = Replication.WriteOutcome;
 
 namespace Replication.Grpc.Tests.Calls;
 

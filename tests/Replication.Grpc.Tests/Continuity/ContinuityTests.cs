@@ -1,7 +1,6 @@
 using System.Collections.Concurrent;
 using Replication.Backup;
 using Replication.Hosting;
-using Replication.Kv;
 using Check = System.Func<System.Threading.Tasks.Task<string>>;
 
 namespace Replication.Grpc.Tests.Continuity;

@@ -1,8 +1,6 @@
 using Replication.Backup;
 using Replication.Geo;
 using Replication.Hosting;
-using Replication.Storage.Files;
-using Replication.Storage.Inspection;
 
 namespace Replication.Grpc.Tests.Continuity;
 

@@ -5,14 +5,11 @@ using Replication.Log.Links;
 using Replication.Log.Machine;
 using Replication.Primitives;
 using Replication.Raft;
-using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.Salvage;
 using Replication.StateMachines;
 using Replication.Storage.Engine;
-using Replication.Storage.Files;
 using Replication.Storage.Identity;
-using Replication.Storage.Records;
 
 namespace Replication.Grpc.Tests.Continuity;
 

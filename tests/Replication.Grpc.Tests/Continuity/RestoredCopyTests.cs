@@ -2,15 +2,12 @@ using Replication.Backup;
 using Replication.Backup.Copying;
 using Replication.Backup.Creating;
 using Replication.Backup.Format;
-using Replication.Encryption;
-using Replication.Errors;
 using Replication.Geo.State;
 using Replication.Grpc.Tests.Placement;
 using Replication.Hosting;
 using Replication.Kv;
 using Replication.Kv.Machine;
 using Replication.Kv.Shell;
-using Replication.Log;
 using Replication.Primitives;
 using Replication.Storage.Identity;
 

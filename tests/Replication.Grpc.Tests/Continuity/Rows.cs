@@ -1,9 +1,6 @@
 using Replication.Backup;
-using Replication.Errors;
 using Replication.Geo;
 using Replication.Hosting;
-using Replication.Kv;
-using Replication.Log;
 using static Replication.Grpc.Tests.Continuity.Scene;
 using Check = System.Func<System.Threading.Tasks.Task<string>>;
 

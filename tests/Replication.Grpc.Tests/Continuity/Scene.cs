@@ -1,7 +1,5 @@
 using Replication.Backup;
-using Replication.Errors;
 using Replication.Geo;
-using Replication.Primitives;
 
 namespace Replication.Grpc.Tests.Continuity;
 

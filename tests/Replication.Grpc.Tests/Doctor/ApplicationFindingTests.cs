@@ -2,9 +2,6 @@ using System.Buffers;
 using Replication.Backup;
 using Replication.Grpc.Doctor;
 using Replication.Hosting;
-using Replication.Log;
-using Replication.Primitives;
-using Replication.Raft.Quorums;
 using Replication.StateMachines;
 
 namespace Replication.Grpc.Tests.Doctor;

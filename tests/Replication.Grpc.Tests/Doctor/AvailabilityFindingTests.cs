@@ -1,11 +1,8 @@
-using Replication.Errors;
 using Replication.Grpc.Doctor;
 using Replication.Grpc.Tests.Remote;
 using Replication.Grpc.Tests.Scaling;
 using Replication.Grpc.Tests.Stores;
 using Replication.Hosting;
-using Replication.Raft.Quorums;
-using Replication.Storage.Identity;
 using Replication.Testing.Simulation;
 using static Replication.Grpc.Doctor.FindingKind;
 using static Replication.Grpc.Doctor.Severity;

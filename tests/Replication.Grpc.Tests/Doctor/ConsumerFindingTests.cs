@@ -1,10 +1,8 @@
-using Replication.Diagnostics;
 using Replication.Grpc.Api;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Dashboard;
 using Replication.Grpc.Doctor;
 using Replication.Grpc.Tests.Telemetry;
-using Replication.Log;
 
 namespace Replication.Grpc.Tests.Doctor;
 

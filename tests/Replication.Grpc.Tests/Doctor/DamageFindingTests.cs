@@ -1,9 +1,6 @@
 using System.Security.Cryptography;
-using Replication.Errors;
 using Replication.Grpc.Doctor;
 using Replication.Hosting;
-using Replication.Kv;
-using Replication.Primitives;
 using Replication.Raft.Primitives;
 using Replication.Storage.Identity;
 using Replication.Testing.Simulation;

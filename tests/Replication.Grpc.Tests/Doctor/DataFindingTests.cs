@@ -2,7 +2,6 @@ using System.Runtime.InteropServices;
 using System.Text;
 using Replication.Grpc.Doctor;
 using Replication.Grpc.Tests.Stores;
-using Replication.Kv;
 using Replication.Storage.Engine;
 using Replication.Storage.Engine.Snapshots;
 using Replication.Testing.Simulation;

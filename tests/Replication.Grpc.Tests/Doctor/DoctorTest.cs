@@ -1,12 +1,7 @@
 using System.Collections.Concurrent;
 using Replication.Grpc.Tests.Stores;
 using Replication.Hosting;
-using Replication.Kv;
-using Replication.Storage.Engine;
-using Replication.Storage.Files;
-using Replication.Storage.Identity;
 using Replication.Testing.Simulation;
-using Replication.Transport;
 
 namespace Replication.Grpc.Tests.Doctor;
 

@@ -1,8 +1,6 @@
-using Replication.Diagnostics;
 using Replication.Grpc.Doctor;
 using Replication.Grpc.Tests.Stores;
 using Replication.Grpc.Tests.Telemetry;
-using Replication.Kv;
 using Replication.Kv.History;
 using Replication.Storage.Engine;
 using Replication.Storage.Engine.Snapshots;

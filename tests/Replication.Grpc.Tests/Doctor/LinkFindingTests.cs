@@ -1,8 +1,6 @@
 using Replication.Grpc.Doctor;
 using Replication.Grpc.Tests.Linking;
 using Replication.Hosting;
-using Replication.Log;
-using Replication.Storage.Files;
 using static Replication.Grpc.Doctor.FindingKind;
 
 namespace Replication.Grpc.Tests.Doctor;

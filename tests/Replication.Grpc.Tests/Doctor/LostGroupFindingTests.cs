@@ -7,10 +7,7 @@ using Replication.Grpc.Tests.Peers;
 using Replication.Grpc.Tests.Scaling;
 using Replication.Grpc.Tests.Stores;
 using Replication.Hosting;
-using Replication.Primitives;
-using Replication.Raft.Primitives;
 using Replication.Storage.Identity;
-using Replication.Storage.Inspection;
 using Replication.Transport;
 using static Replication.Grpc.Doctor.FindingKind;
 

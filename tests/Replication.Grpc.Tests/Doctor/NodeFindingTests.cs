@@ -7,7 +7,6 @@ using Replication.Grpc.Tests.Api;
 using Replication.Grpc.Tests.Peers;
 using Replication.Grpc.Tests.Security;
 using Replication.Grpc.Tests.Stores;
-using Replication.Kv;
 using Replication.Testing.Simulation;
 using static Replication.Grpc.Doctor.FindingKind;
 using static Replication.Grpc.Doctor.Severity;

@@ -1,7 +1,5 @@
-using Replication.Diagnostics;
 using Replication.Grpc.Doctor;
 using Replication.Grpc.Tests.Telemetry;
-using Replication.Kv;
 using Replication.Patterns.Collections;
 using Replication.Runtime;
 

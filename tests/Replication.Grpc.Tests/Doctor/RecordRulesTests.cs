@@ -4,7 +4,6 @@ using Replication.Grpc.Api.V1;
 using Replication.Grpc.Doctor;
 using Replication.Grpc.Surveys;
 using Replication.Raft;
-using Replication.Raft.Members;
 
 namespace Replication.Grpc.Tests.Doctor;
 

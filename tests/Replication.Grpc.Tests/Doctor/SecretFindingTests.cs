@@ -1,8 +1,6 @@
 using System.Security.Cryptography.X509Certificates;
 using Grpc.Core;
 using Grpc.Net.Client;
-using Replication.Diagnostics;
-using Replication.Encryption;
 using Replication.Etcd;
 using Replication.Grpc.Doctor;
 using Replication.Grpc.Tests.Authorization;
@@ -10,7 +8,6 @@ using Replication.Grpc.Tests.Etcd;
 using Replication.Grpc.Tests.Security;
 using Replication.Grpc.Tests.Telemetry;
 using Replication.Hosting;
-using Replication.Storage.Files;
 using static Grpc.Health.V1.Health;
 
 namespace Replication.Grpc.Tests.Doctor;

@@ -1,12 +1,9 @@
 using Replication.Backup;
 using Replication.Backup.Pruning;
-using Replication.Diagnostics;
 using Replication.Geo;
 using Replication.Grpc.Doctor;
 using Replication.Grpc.Tests.Telemetry;
 using Replication.Hosting;
-using Replication.Primitives;
-using Replication.Storage.Files;
 
 namespace Replication.Grpc.Tests.Doctor;
 

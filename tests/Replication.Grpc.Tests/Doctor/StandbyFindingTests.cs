@@ -1,12 +1,9 @@
-using Replication.Diagnostics;
 using Replication.Geo;
 using Replication.Grpc.Dashboard;
 using Replication.Grpc.Doctor;
 using Replication.Grpc.Tests.Linking;
 using Replication.Grpc.Tests.Telemetry;
 using Replication.Hosting;
-using Replication.Kv;
-using Replication.Storage.Files;
 using static Replication.Grpc.Doctor.FindingKind;
 
 namespace Replication.Grpc.Tests.Doctor;

@@ -3,7 +3,6 @@ using Replication.Geo;
 using Replication.Grpc.Dashboard;
 using Replication.Grpc.Doctor;
 using Replication.Grpc.Surveys;
-using Replication.Primitives;
 using static Replication.Grpc.Doctor.FindingKind;
 
 namespace Replication.Grpc.Tests.Doctor;

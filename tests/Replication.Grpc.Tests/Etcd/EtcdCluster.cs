@@ -6,7 +6,6 @@ using Replication.Etcd;
 using Replication.Etcd.Authentication;
 using Replication.Etcd.Protocol;
 using Replication.Hosting;
-using Replication.Kv;
 
 namespace Replication.Grpc.Tests.Etcd;
 

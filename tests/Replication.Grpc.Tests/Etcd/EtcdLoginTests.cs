@@ -4,7 +4,6 @@ using Replication.Access;
 using Replication.Etcd.Authentication;
 using Replication.Etcd.Protocol;
 using Replication.Grpc.Tests.Authorization;
-using Replication.Kv;
 using static Replication.Grpc.Tests.Etcd.EtcdCluster;
 using ClusterClient = Replication.Etcd.Protocol.Cluster.ClusterClient;
 

@@ -2,7 +2,6 @@ using System.Net;
 using System.Net.Sockets;
 using Grpc.Core;
 using Grpc.Health.V1;
-using Replication.Diagnostics;
 using Replication.Etcd;
 using Replication.Etcd.Protocol;
 using Replication.Grpc.Tests.Stores;

@@ -1,7 +1,6 @@
 using Replication.Backup;
 using Replication.Grpc.Tests.Scaling;
 using Replication.Hosting;
-using Replication.Storage.Identity;
 
 namespace Replication.Grpc.Tests.Health;
 

@@ -1,13 +1,9 @@
 using Microsoft.Extensions.Logging.Abstractions;
 using Microsoft.Extensions.Time.Testing;
-using Replication.Errors;
-using Replication.Groups;
 using Replication.Grpc.Health;
 using Replication.Grpc.Tests.Api;
 using Replication.Hosting;
-using Replication.Primitives;
 using Replication.Raft;
-using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.Runtime;
 

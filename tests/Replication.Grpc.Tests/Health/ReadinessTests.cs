@@ -4,7 +4,6 @@ using Grpc.Health.V1;
 using Replication.Grpc.Calls;
 using Replication.Grpc.Tests.Api;
 using Replication.Hosting;
-using Replication.Storage.Identity;
 using static Grpc.Health.V1.HealthCheckResponse.Types;
 
 namespace Replication.Grpc.Tests.Health;

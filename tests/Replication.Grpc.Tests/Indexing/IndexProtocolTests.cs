@@ -4,7 +4,6 @@ using Replication.Access;
 using Replication.Grpc.Api;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Tests.Authorization;
-using Replication.Kv;
 
 namespace Replication.Grpc.Tests.Indexing;
 

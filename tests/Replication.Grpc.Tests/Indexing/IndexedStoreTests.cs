@@ -9,7 +9,6 @@ using Replication.Grpc.Remote;
 using Replication.Grpc.Tests.Etcd;
 using Replication.Grpc.Tests.Placement;
 using Replication.Hosting;
-using Replication.Kv;
 using Replication.Primitives;
 using static Replication.Grpc.Tests.Etcd.EtcdCluster;
 

@@ -1,8 +1,6 @@
 using System.Diagnostics;
 using Replication.Grpc.Api;
 using Replication.Grpc.Tests.Stores;
-using Replication.Kv;
-using Replication.Primitives;
 using V1 = Replication.Grpc.Api.V1;
 
 namespace Replication.Grpc.Tests.Linking;

@@ -1,10 +1,6 @@
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging.Abstractions;
 using Replication.Geo;
-using Replication.Kv;
-using Replication.Log;
-using Replication.Primitives;
-using Replication.Raft.Quorums;
 using Replication.Stores;
 
 namespace Replication.Grpc.Tests.Linking;

@@ -1,8 +1,4 @@
-using Replication.Errors;
 using Replication.Grpc.Tests.Stores;
-using Replication.Kv;
-using Replication.Primitives;
-using Replication.Sessions;
 
 namespace Replication.Grpc.Tests.Linking;
 

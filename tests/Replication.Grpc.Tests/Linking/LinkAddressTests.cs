@@ -2,8 +2,6 @@ using Replication.Geo;
 using Replication.Grpc.Tests.Remote;
 using Replication.Grpc.Tests.Scaling;
 using Replication.Hosting;
-using Replication.Kv;
-using Replication.Storage.Identity;
 
 namespace Replication.Grpc.Tests.Linking;
 

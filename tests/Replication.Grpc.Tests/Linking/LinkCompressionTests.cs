@@ -3,7 +3,6 @@ using Replication.Geo;
 using Replication.Grpc.Api;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Linking;
-using Replication.Kv;
 
 namespace Replication.Grpc.Tests.Linking;
 

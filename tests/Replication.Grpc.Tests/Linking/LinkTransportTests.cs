@@ -1,10 +1,8 @@
 using System.Diagnostics;
-using Replication.Errors;
 using Replication.Geo;
 using Replication.Groups.Resources;
 using Replication.Grpc.Tests.Security;
 using Replication.Grpc.Tests.Stores;
-using Replication.Kv;
 
 namespace Replication.Grpc.Tests.Linking;
 

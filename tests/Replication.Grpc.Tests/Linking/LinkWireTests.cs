@@ -8,7 +8,6 @@ using Replication.Grpc.Serving;
 using Replication.Grpc.Tests.Remote;
 using Replication.Grpc.Tests.Stores;
 using Replication.Hosting;
-using Replication.Storage.Identity;
 
 namespace Replication.Grpc.Tests.Linking;
 

@@ -1,9 +1,6 @@
 using Replication.Access;
 using Replication.Backup;
-using Replication.Errors;
 using Replication.Geo;
-using Replication.Kv;
-using Replication.Primitives;
 
 namespace Replication.Grpc.Tests.Linking;
 

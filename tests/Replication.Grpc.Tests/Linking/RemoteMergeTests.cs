@@ -1,5 +1,4 @@
 using Replication.Geo;
-using Replication.Kv;
 
 namespace Replication.Grpc.Tests.Linking;
 

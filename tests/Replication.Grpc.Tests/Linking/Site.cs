@@ -6,7 +6,6 @@ using Replication.Grpc.Tests.Remote;
 using Replication.Grpc.Tests.Security;
 using Replication.Grpc.Tests.Stores;
 using Replication.Hosting;
-using Replication.Storage.Identity;
 
 namespace Replication.Grpc.Tests.Linking;
 

@@ -1,7 +1,3 @@
-using Replication.Errors;
-using Replication.Kv;
-using Replication.Primitives;
-
 namespace Replication.Grpc.Tests.Linking;
 
 [Trait("Size", "Large")]

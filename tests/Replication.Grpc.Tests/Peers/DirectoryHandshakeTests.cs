@@ -2,9 +2,6 @@ using System.Net;
 using Replication.Hosting;
 using Replication.Raft;
 using Replication.Raft.Primitives;
-using Replication.Storage.Files;
-using Replication.Storage.Identity;
-using Replication.Transport;
 
 namespace Replication.Grpc.Tests.Peers;
 

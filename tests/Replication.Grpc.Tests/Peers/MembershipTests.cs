@@ -2,7 +2,6 @@ using System.Net.Sockets;
 using Replication.Grpc.Peers;
 using Replication.Hosting;
 using Replication.Raft.Primitives;
-using Replication.Storage.Identity;
 
 namespace Replication.Grpc.Tests.Peers;
 

@@ -3,7 +3,6 @@ using Microsoft.Extensions.Time.Testing;
 using Replication.Grpc.Peers;
 using Replication.Hosting;
 using Replication.Raft.Primitives;
-using Replication.Storage.Identity;
 
 namespace Replication.Grpc.Tests.Peers;
 

@@ -6,8 +6,6 @@ using Replication.Grpc.Peers;
 using Replication.Hosting;
 using Replication.Raft;
 using Replication.Raft.Primitives;
-using Replication.Storage.Identity;
-using Replication.Transport;
 
 namespace Replication.Grpc.Tests.Peers;
 

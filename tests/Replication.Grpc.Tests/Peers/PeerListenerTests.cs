@@ -7,8 +7,6 @@ using Replication.Grpc.Peers;
 using Replication.Grpc.Wire;
 using Replication.Hosting;
 using Replication.Raft.Primitives;
-using Replication.Storage.Identity;
-using Replication.Transport;
 
 namespace Replication.Grpc.Tests.Peers;
 

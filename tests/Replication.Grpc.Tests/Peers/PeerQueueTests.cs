@@ -1,7 +1,6 @@
 using Replication.Groups.Resources;
 using Replication.Grpc.Peers;
 using Replication.Hosting;
-using Replication.Transport;
 
 namespace Replication.Grpc.Tests.Peers;
 

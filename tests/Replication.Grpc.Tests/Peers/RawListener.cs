@@ -3,7 +3,6 @@ using System.Net;
 using System.Net.Sockets;
 using Replication.Grpc.Peers;
 using Replication.Hosting;
-using Replication.Storage.Identity;
 
 namespace Replication.Grpc.Tests.Peers;
 

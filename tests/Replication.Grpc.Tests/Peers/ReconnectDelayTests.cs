@@ -3,7 +3,6 @@ using System.Threading.Channels;
 using Microsoft.Extensions.Time.Testing;
 using Replication.Grpc.Peers;
 using Replication.Hosting;
-using Replication.Storage.Identity;
 
 namespace Replication.Grpc.Tests.Peers;
 

@@ -7,8 +7,6 @@ using Replication.Grpc.Security;
 using Replication.Grpc.Wire;
 using Replication.Hosting;
 using Replication.Raft.Primitives;
-using Replication.Storage.Files;
-using Replication.Storage.Identity;
 using Replication.Testing.Simulation;
 using Replication.Transport;
 

@@ -4,7 +4,6 @@ using Replication.Hosting;
 using Replication.Primitives;
 using Replication.Raft;
 using Replication.Raft.Primitives;
-using Replication.Storage.Identity;
 using Replication.Transport;
 
 namespace Replication.Grpc.Tests.Peers;

@@ -1,8 +1,6 @@
 using Replication.Hosting;
 using Replication.Raft.Primitives;
-using Replication.Storage.Identity;
 using Replication.Testing.Conformance;
-using Replication.Testing.Conformance.Transport;
 
 namespace Replication.Grpc.Tests.Peers;
 

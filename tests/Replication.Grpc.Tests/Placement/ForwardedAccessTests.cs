@@ -4,7 +4,6 @@ using Replication.Grpc.Api.V1;
 using Replication.Grpc.Calls;
 using Replication.Grpc.Tests.Authorization;
 using Replication.Invoking.Routing;
-using Replication.Kv;
 
 namespace Replication.Grpc.Tests.Placement;
 

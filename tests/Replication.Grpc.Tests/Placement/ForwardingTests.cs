@@ -11,8 +11,6 @@ using Replication.Grpc.Forwarding;
 using Replication.Grpc.Remote;
 using Replication.Hosting;
 using Replication.Invoking.Routing;
-using Replication.Kv;
-using Replication.Storage.Inspection;
 
 namespace Replication.Grpc.Tests.Placement;
 

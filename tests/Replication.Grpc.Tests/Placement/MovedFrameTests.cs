@@ -6,7 +6,6 @@ using Replication.Grpc.Api;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Forwarding;
 using Replication.Invoking.Routing;
-using Replication.Kv;
 
 namespace Replication.Grpc.Tests.Placement;
 

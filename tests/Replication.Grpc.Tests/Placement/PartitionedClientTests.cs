@@ -1,8 +1,4 @@
 using Recipes;
-using Replication.Errors;
-using Replication.Kv;
-using Replication.Log;
-using Replication.Primitives;
 
 namespace Replication.Grpc.Tests.Placement;
 

@@ -1,6 +1,5 @@
 using Replication.Cluster.Levels;
 using Replication.Cluster.Placement;
-using Replication.Errors;
 using Replication.Hosting;
 using Replication.Primitives;
 

@@ -1,9 +1,6 @@
 using System.Diagnostics;
-using Replication.Errors;
 using Replication.Invoking.Routing;
-using Replication.Kv;
 using Replication.Primitives;
-using Replication.Sessions;
 
 namespace Replication.Grpc.Tests.Placement;
 

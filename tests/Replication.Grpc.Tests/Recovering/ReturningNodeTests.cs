@@ -3,16 +3,13 @@ using Replication.Backup;
 using Replication.Cluster.Levels;
 using Replication.Cluster.Record;
 using Replication.Cluster.Recovery;
-using Replication.Errors;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Doctor;
 using Replication.Grpc.Tests.Doctor;
 using Replication.Grpc.Tests.Security;
 using Replication.Hosting;
 using Replication.Raft.Primitives;
-using Replication.Storage.Files;
 using Replication.Storage.Identity;
-using Replication.Storage.Inspection;
 using Replication.Transport;
 using static Replication.Grpc.Tests.Placement.PlacedGroups;
 

@@ -1,10 +1,7 @@
-using Replication.Errors;
 using Replication.Grpc.Tests.Api;
 using Replication.Hosting;
 using Replication.Raft;
-using Replication.Raft.Members;
 using Replication.Raft.Primitives;
-using Replication.Storage.Identity;
 
 namespace Replication.Grpc.Tests.Remote;
 

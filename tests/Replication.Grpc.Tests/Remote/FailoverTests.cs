@@ -7,9 +7,6 @@ using Replication.Grpc.Calls;
 using Replication.Grpc.Remote;
 using Replication.Grpc.Tests.Api;
 using Replication.Grpc.Wire;
-using Replication.Kv;
-using RejectReason = Replication.RejectReason;
-using WriteOutcome = Replication.WriteOutcome;
 
 namespace Replication.Grpc.Tests.Remote;
 

@@ -1,12 +1,10 @@
 using System.Net;
 using System.Net.Sockets;
 using System.Text;
-using Replication.Errors;
 using Replication.Geo;
 using Replication.Grpc.Tests.Scaling;
 using Replication.Grpc.Wire;
 using Replication.Hosting;
-using Replication.Storage.Identity;
 
 namespace Replication.Grpc.Tests.Remote;
 

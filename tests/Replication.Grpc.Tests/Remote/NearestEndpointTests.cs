@@ -2,7 +2,6 @@ using Microsoft.Extensions.Logging.Abstractions;
 using Replication.Grpc.Remote;
 using Replication.Grpc.Tests.Api;
 using Replication.Grpc.Wire;
-using Replication.Kv;
 
 namespace Replication.Grpc.Tests.Remote;
 

@@ -1,14 +1,8 @@
 using System.Net;
 using System.Net.Sockets;
 using System.Text;
-using Replication.Errors;
 using Replication.Grpc.Tests.Api;
 using Replication.Hosting;
-using Replication.Kv;
-using Replication.Primitives;
-using Replication.Raft.Primitives;
-using Replication.Sessions;
-using Replication.Storage.Identity;
 
 namespace Replication.Grpc.Tests.Remote;
 

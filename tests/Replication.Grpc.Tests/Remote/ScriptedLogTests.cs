@@ -3,7 +3,6 @@ using Grpc.Core;
 using Microsoft.Extensions.Logging.Abstractions;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Serving;
-using WriteOutcome = Replication.WriteOutcome;
 
 namespace Replication.Grpc.Tests.Remote;
 

@@ -3,13 +3,11 @@ using System.Net;
 using Google.Protobuf;
 using Grpc.Core;
 using Microsoft.Extensions.Logging.Abstractions;
-using Replication.Errors;
 using Replication.Federation;
 using Replication.Grpc.Api;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Budgeting;
 using Replication.Grpc.Serving;
-using Replication.Kv;
 
 namespace Replication.Grpc.Tests.Remote;
 

@@ -8,7 +8,6 @@ using Replication.Grpc.Api.V1;
 using Replication.Grpc.Remote;
 using Replication.Grpc.Serving;
 using Replication.Grpc.Tests.Stores;
-using Replication.Kv;
 
 namespace Replication.Grpc.Tests.Remote;
 

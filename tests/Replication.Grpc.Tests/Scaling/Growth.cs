@@ -1,6 +1,4 @@
-using Replication.Errors;
 using Replication.Hosting;
-using Replication.Primitives;
 
 namespace Replication.Grpc.Tests.Scaling;
 

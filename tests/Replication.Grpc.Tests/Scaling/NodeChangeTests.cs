@@ -1,8 +1,5 @@
-using Replication.Errors;
 using Replication.Hosting;
-using Replication.Primitives;
 using Replication.Raft;
-using Replication.Raft.Members;
 using static Replication.Grpc.Tests.Scaling.Growth;
 
 namespace Replication.Grpc.Tests.Scaling;

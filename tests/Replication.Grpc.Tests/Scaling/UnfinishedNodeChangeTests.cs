@@ -1,7 +1,4 @@
-using Replication.Errors;
 using Replication.Hosting;
-using Replication.Primitives;
-using Replication.Storage.Identity;
 using static Replication.Grpc.Tests.Scaling.Growth;
 
 namespace Replication.Grpc.Tests.Scaling;

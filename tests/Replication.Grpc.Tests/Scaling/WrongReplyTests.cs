@@ -1,10 +1,8 @@
 using System.Net;
 using System.Net.Sockets;
-using Replication.Errors;
 using Replication.Grpc.Tests.Linking;
 using Replication.Grpc.Tests.Security;
 using Replication.Hosting;
-using Replication.Storage.Identity;
 using static Replication.Grpc.Tests.Scaling.Growth;
 
 namespace Replication.Grpc.Tests.Scaling;

@@ -2,7 +2,6 @@ using System.Security.Cryptography.X509Certificates;
 using Replication.Backup;
 using Replication.Grpc.Tests.Peers;
 using Replication.Hosting;
-using Replication.Storage.Identity;
 
 namespace Replication.Grpc.Tests.Security;
 

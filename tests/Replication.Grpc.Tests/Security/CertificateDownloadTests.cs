@@ -6,7 +6,6 @@ using Microsoft.Extensions.Logging.Abstractions;
 using Replication.Grpc.Security;
 using Replication.Grpc.Tests.Peers;
 using Replication.Hosting;
-using Replication.Storage.Identity;
 
 namespace Replication.Grpc.Tests.Security;
 

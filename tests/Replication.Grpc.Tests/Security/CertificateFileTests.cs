@@ -9,7 +9,6 @@ using Replication.Grpc.Security;
 using Replication.Grpc.Tests.Api;
 using Replication.Grpc.Tests.Peers;
 using Replication.Hosting;
-using Replication.Storage.Identity;
 
 namespace Replication.Grpc.Tests.Security;
 

@@ -1,6 +1,5 @@
 using Replication.Grpc.Tests.Peers;
 using Replication.Hosting;
-using Replication.Storage.Identity;
 
 namespace Replication.Grpc.Tests.Security;
 

@@ -1,10 +1,8 @@
 using System.Security.Cryptography.X509Certificates;
-using Replication.Errors;
 using Replication.Grpc.Tests.Api;
 using Replication.Grpc.Tests.Peers;
 using Replication.Hosting;
 using Replication.Raft.Primitives;
-using Replication.Storage.Identity;
 
 namespace Replication.Grpc.Tests.Security;
 

@@ -13,8 +13,6 @@ using Replication.Grpc.Tests.Peers;
 using Replication.Hosting;
 using Replication.Raft;
 using Replication.Raft.Primitives;
-using Replication.Storage.Identity;
-using Replication.Transport;
 
 namespace Replication.Grpc.Tests.Security;
 

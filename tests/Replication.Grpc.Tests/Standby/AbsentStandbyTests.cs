@@ -1,7 +1,5 @@
 using System.Diagnostics;
 using Replication.Geo;
-using Replication.Kv;
-using Replication.Primitives;
 using Replication.Sessions;
 
 namespace Replication.Grpc.Tests.Standby;

@@ -1,7 +1,5 @@
-using Replication.Errors;
 using Replication.Geo;
 using Replication.Hosting;
-using Replication.Primitives;
 
 namespace Replication.Grpc.Tests.Standby;
 

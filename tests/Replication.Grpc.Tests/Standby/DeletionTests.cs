@@ -1,9 +1,6 @@
-using Replication.Errors;
 using Replication.Geo;
 using Replication.Hosting;
-using Replication.Kv;
 using Replication.Primitives;
-using Replication.Storage.Files;
 
 namespace Replication.Grpc.Tests.Standby;
 

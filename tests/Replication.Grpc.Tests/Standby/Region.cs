@@ -1,7 +1,6 @@
 using Replication.Geo;
 using Replication.Grpc.Tests.Remote;
 using Replication.Hosting;
-using Replication.Kv;
 
 namespace Replication.Grpc.Tests.Standby;
 

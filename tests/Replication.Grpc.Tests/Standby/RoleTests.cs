@@ -1,12 +1,8 @@
 using System.Text.Json;
 using Replication.Cluster.Placement;
 using Replication.Cluster.Standby;
-using Replication.Errors;
 using Replication.Geo;
 using Replication.Hosting;
-using Replication.Kv;
-using Replication.Primitives;
-using Replication.Storage.Files;
 
 namespace Replication.Grpc.Tests.Standby;
 

@@ -1,6 +1,3 @@
-using Replication.Kv;
-using Replication.Primitives;
-
 namespace Replication.Grpc.Tests.Stores;
 
 /// <summary>Concurrent puts share stream messages and log entries.</summary>

@@ -1,9 +1,7 @@
 using System.Collections.Concurrent;
 using System.Reflection;
 using Replication.Invoking;
-using Replication.Primitives;
 using Replication.Testing.Conformance;
-using Replication.Testing.Conformance.Stores;
 
 namespace Replication.Grpc.Tests.Stores;
 

@@ -3,9 +3,6 @@ using MessagePack;
 using Microsoft.AspNetCore.Http;
 using Microsoft.Extensions.DependencyInjection;
 using Recipes;
-using Replication.Kv;
-using Replication.Primitives;
-using Replication.Raft.Quorums;
 
 namespace Replication.Grpc.Tests.Stores;
 

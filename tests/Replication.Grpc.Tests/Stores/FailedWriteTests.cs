@@ -1,8 +1,5 @@
 using Recipes;
 using Replication.Hosting;
-using Replication.Kv;
-using Replication.Log;
-using Replication.Primitives;
 
 namespace Replication.Grpc.Tests.Stores;
 

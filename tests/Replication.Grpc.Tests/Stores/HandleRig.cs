@@ -3,7 +3,6 @@ using Microsoft.Extensions.Hosting;
 using Replication.Access;
 using Replication.Grpc.Tests.Placement;
 using Replication.Hosting;
-using Replication.Primitives;
 
 namespace Replication.Grpc.Tests.Stores;
 

@@ -1,6 +1,4 @@
 using Replication.Hosting;
-using Replication.Log;
-using Replication.Primitives;
 
 namespace Replication.Grpc.Tests.Stores;
 

@@ -1,7 +1,5 @@
 using Grpc.Core;
-using Replication.Errors;
 using Replication.Grpc.Api.V1;
-using Replication.Log;
 
 namespace Replication.Grpc.Tests.Stores;
 

@@ -1,7 +1,5 @@
 using Google.Protobuf;
 using Grpc.Core;
-using Replication.Kv;
-using Replication.Log;
 
 namespace Replication.Grpc.Tests.Stores;
 

@@ -4,7 +4,6 @@ using Replication.Groups.Resources;
 using Replication.Grpc.Api;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Remote;
-using Replication.Kv;
 
 namespace Replication.Grpc.Tests.Stores;
 

@@ -1,6 +1,3 @@
-using Replication.Errors;
-using Replication.Kv;
-
 namespace Replication.Grpc.Tests.Stores;
 
 [Trait("Size", "Large")]

@@ -1,11 +1,8 @@
 using System.Net;
 using Grpc.Core;
-using Replication.Errors;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Calls;
 using Replication.Hosting;
-using Replication.Log;
-using Replication.Storage.Identity;
 
 namespace Replication.Grpc.Tests.Stores;
 

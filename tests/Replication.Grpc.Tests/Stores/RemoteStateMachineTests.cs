@@ -1,9 +1,6 @@
 using System.Buffers;
 using Recipes;
-using Replication.Errors;
 using Replication.Hosting;
-using Replication.Primitives;
-using Replication.Sessions;
 using Replication.StateMachines;
 
 namespace Replication.Grpc.Tests.Stores;

@@ -1,8 +1,6 @@
 using Grpc.Core;
-using Replication.Errors;
 using Replication.Grpc.Api.V1;
 using Replication.Hosting;
-using Replication.Kv;
 
 namespace Replication.Grpc.Tests.Stores;
 

@@ -1,7 +1,4 @@
 using Replication.Invoking;
-using Replication.Kv;
-using Replication.Log;
-using Replication.TestSupport;
 
 namespace Replication.Grpc.Tests.Stores;
 

@@ -1,6 +1,5 @@
 using Replication.Grpc.Calls;
 using Replication.Hosting;
-using Replication.Storage.Identity;
 
 namespace Replication.Grpc.Tests.Stores;
 

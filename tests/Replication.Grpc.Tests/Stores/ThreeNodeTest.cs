@@ -1,7 +1,5 @@
 using Replication.Grpc.Tests.Remote;
 using Replication.Hosting;
-using Replication.Kv;
-using Replication.Storage.Identity;
 
 namespace Replication.Grpc.Tests.Stores;
 

@@ -3,9 +3,6 @@ using System.Text;
 using System.Threading.Channels;
 using Replication.Grpc.Tests.Stores;
 using Replication.Hosting;
-using Replication.Log;
-using Replication.Primitives;
-using Replication.Sessions;
 using static Replication.Grpc.Tests.Streams.StreamCalls;
 
 namespace Replication.Grpc.Tests.Streams;

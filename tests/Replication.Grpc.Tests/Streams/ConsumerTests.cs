@@ -1,13 +1,9 @@
 using System.Diagnostics;
 using System.Diagnostics.Metrics;
 using Microsoft.Extensions.Time.Testing;
-using Replication.Diagnostics;
-using Replication.Errors;
 using Replication.Grpc.Tests.Stores;
 using Replication.Hosting;
-using Replication.Log;
 using Replication.Log.Consuming;
-using Replication.Primitives;
 using static Replication.Grpc.Tests.Streams.StreamCalls;
 
 namespace Replication.Grpc.Tests.Streams;

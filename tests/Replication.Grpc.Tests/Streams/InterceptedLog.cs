@@ -1,7 +1,4 @@
-using Replication.Kv;
-using Replication.Log;
 using Replication.Log.Producing.Shell;
-using Replication.Sessions;
 
 namespace Replication.Grpc.Tests.Streams;
 

@@ -1,6 +1,4 @@
 using Replication.Grpc.Tests.Continuity;
-using Replication.Kv;
-using Replication.Log;
 
 namespace Replication.Grpc.Tests.Streams;
 

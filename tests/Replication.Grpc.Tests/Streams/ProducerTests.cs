@@ -1,11 +1,8 @@
 using System.Text;
 using Microsoft.Extensions.Time.Testing;
-using Replication.Errors;
 using Replication.Grpc.Tests.Stores;
 using Replication.Hosting;
-using Replication.Log;
 using Replication.Log.Producing.Shell;
-using Replication.Primitives;
 using static Replication.Grpc.Tests.Streams.StreamCalls;
 
 namespace Replication.Grpc.Tests.Streams;

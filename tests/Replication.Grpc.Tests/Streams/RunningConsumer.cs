@@ -1,5 +1,4 @@
 using System.Collections.Concurrent;
-using Replication.Log;
 
 namespace Replication.Grpc.Tests.Streams;
 

@@ -1,6 +1,4 @@
 using System.Text;
-using Replication.Log;
-using Replication.Primitives;
 
 namespace Replication.Grpc.Tests.Streams;
 

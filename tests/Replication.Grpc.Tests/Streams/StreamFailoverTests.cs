@@ -1,8 +1,5 @@
 using Replication.Grpc.Tests.Continuity;
 using Replication.Hosting;
-using Replication.Log;
-using Replication.Primitives;
-using Replication.Storage.Identity;
 using static Replication.Grpc.Tests.Streams.StreamCalls;
 
 namespace Replication.Grpc.Tests.Streams;

@@ -1,10 +1,7 @@
 using System.Diagnostics;
-using Replication.Diagnostics;
-using Replication.Errors;
 using Replication.Grpc.Tests.Linking;
 using Replication.Grpc.Tests.Security;
 using Replication.Grpc.Tests.Stores;
-using Replication.Kv;
 using Replication.Raft.Primitives;
 
 namespace Replication.Grpc.Tests.Telemetry;

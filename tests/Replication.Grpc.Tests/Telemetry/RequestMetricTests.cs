@@ -1,12 +1,6 @@
-using Replication.Diagnostics;
-using Replication.Errors;
 using Replication.Federation;
 using Replication.Grpc.Tests.Stores;
 using Replication.Hosting;
-using Replication.Kv;
-using Replication.Primitives;
-using Replication.Raft.Quorums;
-using Replication.Storage.Identity;
 
 namespace Replication.Grpc.Tests.Telemetry;
 

@@ -1,11 +1,8 @@
 using System.Collections.Concurrent;
 using System.Diagnostics;
-using Replication.Diagnostics;
 using Replication.Federation;
 using Replication.Grpc.Tests.Stores;
 using Replication.Hosting;
-using Replication.Kv;
-using Replication.Storage.Identity;
 
 namespace Replication.Grpc.Tests.Telemetry;
 

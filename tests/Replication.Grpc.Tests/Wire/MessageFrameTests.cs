@@ -1,5 +1,4 @@
 using System.Buffers;
-using Replication.Errors;
 using Replication.Grpc.Peers;
 using Replication.Grpc.Wire;
 

@@ -1,4 +1,3 @@
-using Replication.Raft.Inputs;
 using Replication.Raft.Primitives;
 
 namespace Replication.Raft.Tests.Clusters;

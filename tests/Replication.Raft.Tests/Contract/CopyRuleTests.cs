@@ -1,6 +1,4 @@
-using Replication.Raft.Members;
 using Replication.Raft.Primitives;
-using Replication.Raft.Quorums;
 using Replication.Raft.Tests.Clusters;
 using static Replication.Raft.Tests.Clusters.SingleCore;
 

@@ -1,4 +1,3 @@
-using Replication.Raft.Inputs;
 using Replication.Raft.Primitives;
 using Replication.Raft.Tests.Clusters;
 using static Replication.Raft.Tests.Clusters.SingleCore;

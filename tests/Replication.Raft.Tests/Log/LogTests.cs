@@ -1,6 +1,5 @@
 using Replication.Raft.Determinism;
 using Replication.Raft.Log;
-using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using static Replication.Raft.Tests.Clusters.SingleCore;
 

@@ -1,4 +1,3 @@
-using Replication.Raft.Members;
 using Replication.Raft.Tests.Clusters;
 using Replication.Raft.Tests.Scenarios;
 

@@ -1,6 +1,4 @@
 using Replication.Raft.Determinism;
-using Replication.Raft.Inputs;
-using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.Raft.Tests.Clusters;
 

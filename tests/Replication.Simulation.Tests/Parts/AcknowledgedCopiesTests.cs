@@ -1,4 +1,3 @@
-using Replication.Raft.Primitives;
 using Replication.Storage.Files;
 using Replication.Testing.Simulation;
 using Replication.Testing.Simulation.Invariants;

@@ -1,10 +1,8 @@
 using Replication.Hosting;
-using Replication.Primitives;
 using Replication.Raft;
 using Replication.Raft.Primitives;
 using Replication.Testing.Simulation.Networks;
 using Replication.Testing.Simulation.Randomness;
-using Replication.Transport;
 
 namespace Replication.Simulation.Tests.Parts;
 

@@ -1,5 +1,4 @@
 using Replication.Hosting;
-using Replication.Storage.Files;
 using Replication.Testing.Simulation.Nodes;
 using Replication.Testing.Simulation.Randomness;
 

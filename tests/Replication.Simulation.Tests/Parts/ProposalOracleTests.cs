@@ -1,6 +1,3 @@
-using Replication.Primitives;
-using Replication.Raft.Primitives;
-using Replication.Sessions;
 using Replication.Simulation.Subjects;
 using Replication.Testing.Simulation;
 using Replication.Testing.Simulation.Faults;

@@ -1,4 +1,3 @@
-using Replication.Raft.Primitives;
 using Replication.Simulation.Subjects;
 using Replication.Testing.Simulation;
 using Replication.Testing.Simulation.Faults;

@@ -1,4 +1,3 @@
-using Replication.Primitives;
 using Replication.Raft.Primitives;
 using Replication.Storage.Wal;
 using Replication.Testing.Simulation.Invariants;

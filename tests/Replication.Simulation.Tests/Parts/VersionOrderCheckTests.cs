@@ -1,6 +1,5 @@
 using Replication.Simulation.Workloads;
 using Replication.Testing.Checkers;
-using Replication.Testing.Histories;
 using Replication.Testing.Simulation.Workloads;
 
 namespace Replication.Simulation.Tests.Parts;

@@ -1,6 +1,5 @@
 using System.Globalization;
 using Replication.Testing.Checkers;
-using Replication.Testing.Histories;
 using Replication.Testing.Simulation;
 using Replication.Testing.Simulation.Workloads;
 

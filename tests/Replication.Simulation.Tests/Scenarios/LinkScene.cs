@@ -1,7 +1,5 @@
 using System.Text;
 using Replication.Geo;
-using Replication.Kv;
-using Replication.Primitives;
 using Replication.Simulation.Links;
 using Replication.Testing.Simulation;
 using Replication.Testing.Simulation.Faults;

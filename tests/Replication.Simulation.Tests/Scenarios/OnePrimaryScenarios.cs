@@ -1,9 +1,6 @@
-using Replication.Errors;
 using Replication.Geo;
 using Replication.Geo.State;
-using Replication.Primitives;
 using Replication.Simulation.Links;
-using Replication.Testing.Disks;
 using Replication.Testing.Simulation;
 using static Replication.Simulation.Tests.Scenarios.LinkScene;
 

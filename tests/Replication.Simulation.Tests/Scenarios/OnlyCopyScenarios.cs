@@ -1,8 +1,6 @@
 using Replication.Geo;
 using Replication.Geo.State;
-using Replication.Primitives;
 using Replication.Simulation.Links;
-using Replication.Testing.Disks;
 using Replication.Testing.Simulation;
 using Replication.Testing.Simulation.Subjects;
 using static Replication.Simulation.Tests.Scenarios.LinkScene;

@@ -1,7 +1,6 @@
 using Replication.Cluster.Standby;
 using Replication.Geo;
 using Replication.Geo.State;
-using Replication.Primitives;
 using Replication.Simulation.Links;
 using Replication.Testing.Simulation;
 using Replication.Testing.Simulation.Faults;

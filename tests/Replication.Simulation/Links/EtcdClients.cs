@@ -1,5 +1,4 @@
 using System.Text;
-using Replication.Kv;
 using Replication.Kv.EtcdMode;
 using Replication.Kv.EtcdMode.Shell;
 using Replication.Kv.History;

@@ -1,10 +1,5 @@
-using Replication.Errors;
 using Replication.Geo;
-using Replication.Kv;
-using Replication.Primitives;
 using Replication.Testing.Checkers;
-using Replication.Testing.Checkers.Geo;
-using Replication.Testing.Histories;
 using Replication.Testing.Simulation.Probes;
 using Replication.Testing.Simulation.Subjects;
 using Replication.Testing.Simulation.Workloads;

@@ -1,7 +1,5 @@
 using Replication.Geo;
-using Replication.Kv;
 using Replication.Testing.Checkers;
-using Replication.Testing.Checkers.Geo;
 
 namespace Replication.Simulation.Links;
 

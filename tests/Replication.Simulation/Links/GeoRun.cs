@@ -1,8 +1,5 @@
 using Replication.Geo;
-using Replication.Kv;
 using Replication.Testing.Checkers;
-using Replication.Testing.Checkers.Geo;
-using Replication.Testing.Histories;
 using Replication.Testing.Simulation;
 using Replication.Testing.Simulation.Pages;
 using Replication.Testing.Simulation.Subjects;

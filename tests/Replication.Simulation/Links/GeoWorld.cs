@@ -1,4 +1,3 @@
-using Replication.Errors;
 using Replication.Geo;
 using Replication.Testing.Checkers;
 using Replication.Testing.Simulation;

@@ -1,12 +1,9 @@
 using System.Globalization;
 using System.Text;
 using Replication.Geo;
-using Replication.Kv;
-using Replication.Primitives;
 using Replication.Storage.Engine;
 using Replication.Storage.Engine.Snapshots;
 using Replication.Testing.Checkers;
-using Replication.Testing.Histories;
 using Replication.Testing.Simulation.Workloads;
 
 namespace Replication.Simulation.Links;

@@ -1,7 +1,6 @@
 using Replication.Cluster.Levels;
 using Replication.Geo;
 using Replication.Testing.Checkers;
-using Replication.Testing.Disks;
 using Replication.Testing.Simulation;
 using Replication.Testing.Simulation.Pages;
 

@@ -1,6 +1,5 @@
 using System.Runtime.CompilerServices;
 using Replication.Cluster.Standby;
-using Replication.Errors;
 using Replication.Geo;
 using Replication.Geo.Shell;
 using Replication.Geo.State;

@@ -1,8 +1,6 @@
 using Replication.Geo.Shell;
 using Replication.Geo.State;
-using Replication.Kv;
 using Replication.Kv.Machine;
-using Replication.Log;
 using Replication.Log.Machine;
 using Replication.StateMachines;
 using Replication.Testing.Simulation.Nodes;

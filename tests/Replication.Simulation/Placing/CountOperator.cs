@@ -1,8 +1,6 @@
 using Replication.Cluster.Levels;
 using Replication.Cluster.Record;
-using Replication.Primitives;
 using Replication.Raft;
-using Replication.Raft.Members;
 using Replication.Storage.Identity;
 using Replication.Testing.Simulation;
 using Replication.Testing.Simulation.Faults;

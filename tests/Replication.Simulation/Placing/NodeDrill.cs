@@ -2,7 +2,6 @@ using Replication.Cluster.Nodes;
 using Replication.Cluster.Placement;
 using Replication.Hosting;
 using Replication.Raft;
-using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.Testing.Simulation;
 using Replication.Testing.Simulation.Nodes;

@@ -1,7 +1,6 @@
 using Replication.Cluster.Placement;
 using Replication.Hosting;
 using Replication.Raft;
-using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.Storage.Identity;
 using Replication.Testing.Simulation;

@@ -1,9 +1,7 @@
 using Replication.Cluster.Placement;
 using Replication.Cluster.Placement.Planning;
 using Replication.Cluster.Record;
-using Replication.Primitives;
 using Replication.Raft;
-using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.Storage.Identity;
 using Replication.Testing.Simulation;

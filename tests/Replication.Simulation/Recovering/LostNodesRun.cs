@@ -7,7 +7,6 @@ using Replication.Cluster.Recovery;
 using Replication.Hosting;
 using Replication.Primitives;
 using Replication.Raft;
-using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.Storage.Identity;
 using Replication.Testing.Checkers;

@@ -2,14 +2,11 @@ using Replication.Cluster.Nodes;
 using Replication.Cluster.Placement;
 using Replication.Cluster.Record;
 using Replication.Diagnostics;
-using Replication.Groups;
 using Replication.Groups.Proposals;
 using Replication.Groups.Shell;
 using Replication.Hosting;
-using Replication.Primitives;
 using Replication.Raft.Primitives;
 using Replication.Storage.Identity;
-using Replication.Transport;
 
 namespace Replication.Simulation.Recovering;
 

@@ -1,8 +1,5 @@
-using Replication.Errors;
 using Replication.Raft;
-using Replication.Raft.Members;
 using Replication.Raft.Primitives;
-using Replication.Testing.Disks;
 using Replication.Testing.Simulation;
 
 namespace Replication.Simulation.Recovering;

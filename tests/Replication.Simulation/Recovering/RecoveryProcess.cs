@@ -6,7 +6,6 @@ using Replication.Groups.Proposals;
 using Replication.Groups.Recovering;
 using Replication.Groups.Scheduling;
 using Replication.Hosting;
-using Replication.Primitives;
 using Replication.Raft.Primitives;
 using Replication.StateMachines;
 using Replication.Storage.Identity;

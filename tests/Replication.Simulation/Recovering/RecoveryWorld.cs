@@ -1,12 +1,10 @@
 using Replication.Hosting;
 using Replication.Raft;
-using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.Storage.Identity;
 using Replication.Testing.Simulation;
 using Replication.Testing.Simulation.Invariants;
 using Replication.Testing.Simulation.Randomness;
-using Replication.Transport;
 
 namespace Replication.Simulation.Recovering;
 

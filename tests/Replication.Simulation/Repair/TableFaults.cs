@@ -1,4 +1,3 @@
-using Replication.Errors;
 using Replication.Storage.Files;
 using Replication.Storage.Manifests;
 using Replication.Storage.Tables;

@@ -1,8 +1,6 @@
 using Replication.Groups;
 using Replication.Groups.Proposals;
-using Replication.Primitives;
 using Replication.Raft;
-using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.Testing.Simulation;
 using Replication.Testing.Simulation.Networks;

@@ -1,8 +1,5 @@
 using System.Globalization;
 using System.Text;
-using Replication.Kv;
-using Replication.Primitives;
-using Replication.Sessions;
 using Replication.Testing.Simulation;
 using Replication.Testing.Simulation.Probes;
 using Replication.Testing.Simulation.Randomness;

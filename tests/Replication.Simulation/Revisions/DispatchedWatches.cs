@@ -1,5 +1,3 @@
-using Replication.Errors;
-using Replication.Kv;
 using Replication.Kv.History;
 using Replication.Kv.Watching;
 using Replication.Testing.Simulation;

@@ -1,4 +1,3 @@
-using Replication.Kv;
 using Replication.Kv.History;
 using Replication.Kv.Leases;
 using Replication.Storage.Engine.Snapshots;

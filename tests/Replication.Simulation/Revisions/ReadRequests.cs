@@ -1,8 +1,4 @@
-using Replication.Kv;
-using Replication.Primitives;
-using Replication.Sessions;
 using Replication.Testing.Checkers;
-using Replication.Testing.Checkers.Stores;
 using Replication.Testing.Simulation;
 using Replication.Testing.Simulation.Clocks;
 using Replication.Testing.Simulation.Probes;

@@ -1,16 +1,12 @@
 using System.Buffers;
 using System.Diagnostics.CodeAnalysis;
 using Replication.Hosting;
-using Replication.Kv;
 using Replication.Kv.History;
 using Replication.Kv.Leases;
 using Replication.Kv.Machine;
-using Replication.Primitives;
 using Replication.StateMachines;
 using Replication.Storage.Engine;
 using Replication.Storage.Engine.Snapshots;
-using Replication.Storage.Records;
-using Replication.Testing.Disks;
 using Replication.Testing.Simulation;
 using Replication.Testing.Simulation.Subjects;
 

@@ -1,8 +1,5 @@
-using Replication.Kv;
 using Replication.StateMachines;
 using Replication.Testing.Checkers;
-using Replication.Testing.Checkers.Stores;
-using Replication.Testing.Histories;
 using Replication.Testing.Simulation;
 using Replication.Testing.Simulation.Nodes;
 using Replication.Testing.Simulation.Probes;

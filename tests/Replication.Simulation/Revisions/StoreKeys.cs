@@ -1,6 +1,5 @@
 using System.Globalization;
 using System.Text;
-using Replication.Kv;
 using Replication.Testing.Simulation.Randomness;
 
 namespace Replication.Simulation.Revisions;

@@ -1,7 +1,4 @@
-using Replication.Kv;
 using Replication.Testing.Checkers;
-using Replication.Testing.Checkers.Stores;
-using Replication.Testing.Histories;
 using Replication.Testing.Simulation;
 using Replication.Testing.Simulation.Randomness;
 using Replication.Testing.Simulation.Revisions;

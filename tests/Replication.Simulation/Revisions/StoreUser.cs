@@ -1,4 +1,3 @@
-using Replication.Kv;
 using Replication.Testing.Simulation.Randomness;
 
 namespace Replication.Simulation.Revisions;

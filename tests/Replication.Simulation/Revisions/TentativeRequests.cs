@@ -1,7 +1,4 @@
-using Replication.Kv;
-using Replication.Sessions;
 using Replication.Testing.Checkers;
-using Replication.Testing.Checkers.Stores;
 using Replication.Testing.Simulation;
 using Replication.Testing.Simulation.Probes;
 using Replication.Testing.Simulation.Revisions;

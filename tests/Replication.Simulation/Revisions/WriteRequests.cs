@@ -1,10 +1,6 @@
 using System.Globalization;
 using System.Text;
-using Replication.Kv;
-using Replication.Primitives;
-using Replication.Sessions;
 using Replication.Testing.Checkers;
-using Replication.Testing.Checkers.Stores;
 using Replication.Testing.Simulation;
 using Replication.Testing.Simulation.Probes;
 using Replication.Testing.Simulation.Randomness;

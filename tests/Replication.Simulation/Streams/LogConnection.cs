@@ -1,6 +1,4 @@
-using Replication.Errors;
 using Replication.Geo;
-using Replication.Log;
 using Replication.Simulation.Links;
 
 namespace Replication.Simulation.Streams;

@@ -1,10 +1,7 @@
-using Replication.Kv;
-using Replication.Log;
 using Replication.Log.Consuming;
 using Replication.Simulation.Links;
 using Replication.Testing.Checkers;
 using Replication.Testing.Checkers.Streams;
-using Replication.Testing.Histories;
 using Replication.Testing.Simulation.Probes;
 using Replication.Testing.Simulation.Subjects;
 

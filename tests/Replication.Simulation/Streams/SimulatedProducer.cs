@@ -1,9 +1,4 @@
-using Replication.Errors;
-using Replication.Kv;
-using Replication.Log;
 using Replication.Log.Producing;
-using Replication.Primitives;
-using Replication.Sessions;
 using Replication.Simulation.Links;
 using Replication.Testing.Checkers.Streams;
 using Replication.Testing.Simulation.Probes;

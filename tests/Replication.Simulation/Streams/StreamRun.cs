@@ -1,12 +1,9 @@
 using Replication.Cluster.Levels;
 using Replication.Geo;
-using Replication.Kv;
-using Replication.Log;
 using Replication.Simulation.Links;
 using Replication.Storage.Engine;
 using Replication.Testing.Checkers;
 using Replication.Testing.Checkers.Streams;
-using Replication.Testing.Histories;
 using Replication.Testing.Simulation;
 using Replication.Testing.Simulation.Pages;
 using Replication.Testing.Simulation.Probes;

@@ -1,5 +1,3 @@
-using Replication.Kv;
-using Replication.Primitives;
 using Replication.Testing.Simulation;
 using Replication.Testing.Simulation.Nodes;
 using Replication.Testing.Simulation.Probes;

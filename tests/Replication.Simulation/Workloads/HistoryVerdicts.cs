@@ -1,7 +1,5 @@
 using Replication.Kv.History;
 using Replication.Testing.Checkers;
-using Replication.Testing.Checkers.Linearizability;
-using Replication.Testing.Checkers.Transactions;
 using Replication.Testing.Simulation.Workloads;
 
 namespace Replication.Simulation.Workloads;

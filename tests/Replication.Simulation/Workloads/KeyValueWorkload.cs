@@ -1,6 +1,5 @@
 using Replication.Simulation.Subjects;
 using Replication.Testing.Checkers;
-using Replication.Testing.Histories;
 using Replication.Testing.Simulation;
 using Replication.Testing.Simulation.Probes;
 using Replication.Testing.Simulation.Workloads;

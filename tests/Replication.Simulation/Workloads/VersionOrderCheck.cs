@@ -1,6 +1,5 @@
 using System.Runtime.InteropServices;
 using Replication.Testing.Checkers;
-using Replication.Testing.Histories;
 using Replication.Testing.Simulation.Workloads;
 
 namespace Replication.Simulation.Workloads;

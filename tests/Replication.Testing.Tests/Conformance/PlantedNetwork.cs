@@ -1,11 +1,7 @@
 using System.Collections.Concurrent;
 using Replication.Hosting;
 using Replication.Raft.Primitives;
-using Replication.Storage.Identity;
 using Replication.Testing.Conformance;
-using Replication.Testing.Conformance.Transport;
-using Replication.Transport;
-using Replication.Transport.InMemory;
 
 namespace Replication.Testing.Tests.Conformance;
 

@@ -1,5 +1,4 @@
 using Replication.Testing.Conformance;
-using Replication.Testing.Conformance.StateMachines;
 using Replication.Testing.Simulation;
 
 namespace Replication.Testing.Tests.Conformance;

@@ -1,5 +1,4 @@
 using Replication.Testing.Conformance;
-using Replication.Testing.Conformance.StateMachines;
 using SimulatedStateMachine;
 
 namespace Replication.Testing.Tests.Conformance;

@@ -1,8 +1,5 @@
 using Replication.Hosting;
 using Replication.Testing.Conformance;
-using Replication.Testing.Conformance.Transport;
-using Replication.Transport;
-using Replication.Transport.InMemory;
 
 namespace Replication.Testing.Tests.Conformance;
 

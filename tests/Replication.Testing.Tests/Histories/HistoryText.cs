@@ -1,6 +1,5 @@
 using System.Text;
 using Replication.Testing.Checkers;
-using Replication.Testing.Histories;
 
 namespace Replication.Testing.Tests.Histories;
 

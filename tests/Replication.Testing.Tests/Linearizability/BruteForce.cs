@@ -1,6 +1,4 @@
 using Replication.Testing.Checkers;
-using Replication.Testing.Checkers.Linearizability;
-using Replication.Testing.Histories;
 
 namespace Replication.Testing.Tests.Linearizability;
 

@@ -1,6 +1,5 @@
 using Replication.Testing.Checkers;
 using Replication.Testing.Checkers.Linearizability;
-using Replication.Testing.Histories;
 using Replication.Testing.Tests.Histories;
 
 namespace Replication.Testing.Tests.Linearizability;

@@ -1,8 +1,6 @@
 using System.Buffers;
 using Replication.StateMachines;
 using Replication.Testing.Checkers;
-using Replication.Testing.Checkers.Linearizability;
-using Replication.Testing.Histories;
 using Replication.Testing.Simulation;
 using SimulatedStateMachine;
 

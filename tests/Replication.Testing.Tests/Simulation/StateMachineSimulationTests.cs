@@ -1,5 +1,4 @@
 using Replication.Testing.Checkers;
-using Replication.Testing.Histories;
 using Replication.Testing.Simulation;
 using SimulatedStateMachine;
 

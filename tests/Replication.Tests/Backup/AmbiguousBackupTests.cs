@@ -1,8 +1,5 @@
 using Replication.Backup;
 using Replication.Hosting;
-using Replication.Kv;
-using Replication.Primitives;
-using Replication.Storage.Files;
 using Replication.Tests.Geo;
 
 namespace Replication.Tests.Backup;

@@ -1,8 +1,5 @@
 using Replication.Backup;
-using Replication.Errors;
 using Replication.Hosting;
-using Replication.Kv;
-using Replication.Storage.Files;
 using Replication.Storage.Identity;
 using Replication.Testing.Simulation;
 

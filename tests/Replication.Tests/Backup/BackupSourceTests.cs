@@ -4,7 +4,6 @@ using Replication.Backup.Format;
 using Replication.Geo;
 using Replication.Geo.State;
 using Replication.Hosting;
-using Replication.Storage.Files;
 using Replication.Tests.Geo;
 using Replication.Tests.Geo.Merging;
 

@@ -1,10 +1,5 @@
 using Replication.Backup;
-using Replication.Encryption;
 using Replication.Hosting;
-using Replication.Kv;
-using Replication.Storage.Engine;
-using Replication.Storage.Files;
-using Replication.Storage.Identity;
 using Replication.Tests.Hosting;
 using Replication.Tests.StateMachines;
 

@@ -2,9 +2,7 @@ using System.Text.Json.Nodes;
 using Replication.Cluster.Levels;
 using Replication.Hosting;
 using Replication.Kv.History;
-using Replication.Primitives;
 using Replication.Storage.Engine;
-using Replication.Storage.Files;
 using Replication.Storage.Identity;
 using Replication.Storage.Manifests;
 

@@ -1,10 +1,6 @@
 using Replication.Backup;
 using Replication.Backup.Format;
 using Replication.Hosting;
-using Replication.Log;
-using Replication.Primitives;
-using Replication.Storage.Files;
-using Replication.Storage.Identity;
 using Replication.Tests.Geo;
 using Replication.Tests.Kv.Revisions;
 using Replication.Tests.Log;

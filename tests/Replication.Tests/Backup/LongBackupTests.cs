@@ -3,7 +3,6 @@ using Microsoft.Extensions.Time.Testing;
 using Replication.Backup;
 using Replication.Backup.Creating;
 using Replication.Backup.Format;
-using Replication.Errors;
 using Replication.Geo;
 using Replication.Primitives;
 using Replication.Tests.Backup.Scheduling;

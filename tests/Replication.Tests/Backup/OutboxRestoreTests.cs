@@ -2,11 +2,7 @@ using Replication.Backup;
 using Replication.Backup.Format;
 using Replication.Backup.Restoring;
 using Replication.Hosting;
-using Replication.Kv;
-using Replication.Log;
 using Replication.Patterns.Collections;
-using Replication.Primitives;
-using Replication.Storage.Files;
 using Replication.Tests.Log;
 
 namespace Replication.Tests.Backup;

@@ -1,14 +1,11 @@
 using Microsoft.Extensions.Logging.Abstractions;
-using Replication.Access;
 using Replication.Backup;
 using Replication.Backup.Creating;
 using Replication.Backup.Format;
 using Replication.Backup.Scheduling;
-using Replication.Errors;
 using Replication.Hosting;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
-using Replication.Storage.Files;
 using Replication.Tests.Backup.Scheduling;
 using Replication.Tests.Catalog;
 using Replication.Tests.Placement;

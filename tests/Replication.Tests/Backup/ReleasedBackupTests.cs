@@ -1,8 +1,6 @@
 using System.IO.Compression;
 using Replication.Backup;
-using Replication.Encryption;
 using Replication.Hosting;
-using Replication.Kv;
 
 namespace Replication.Tests.Backup;
 

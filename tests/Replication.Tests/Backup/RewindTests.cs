@@ -1,9 +1,6 @@
 using Replication.Backup;
 using Replication.Hosting;
-using Replication.Kv;
 using Replication.Kv.History;
-using Replication.Primitives;
-using Replication.Storage.Files;
 using Replication.Tests.Geo;
 
 namespace Replication.Tests.Backup;

@@ -1,11 +1,7 @@
 using Replication.Backup;
 using Replication.Backup.Restoring;
-using Replication.Errors;
 using Replication.Hosting;
-using Replication.Log;
 using Replication.Primitives;
-using Replication.Raft.Quorums;
-using Replication.Storage.Files;
 using Replication.Storage.Identity;
 using Replication.Tests.Backup.Scheduling;
 using Replication.Tests.Catalog;

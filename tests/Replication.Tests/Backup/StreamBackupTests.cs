@@ -1,7 +1,4 @@
-using Replication.Errors;
 using Replication.Hosting;
-using Replication.Log;
-using Replication.Storage.Files;
 using Replication.Tests.Kv.Revisions;
 using Replication.Tests.Log;
 using static Replication.Tests.Log.LogStreams;

@@ -1,9 +1,7 @@
 using Replication.Backup.Format;
 using Replication.Hosting;
-using Replication.Kv;
 using Replication.Patterns.Collections;
 using Replication.Patterns.Undo;
-using Replication.Primitives;
 
 namespace Replication.Tests.Backup;
 

@@ -1,6 +1,4 @@
-using Replication.Errors;
 using Replication.Hosting;
-using Replication.Primitives;
 using static Replication.Tests.Catalog.CatalogCluster;
 using static Replication.TestSupport.TestCluster;
 

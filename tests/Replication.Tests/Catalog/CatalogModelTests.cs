@@ -1,12 +1,9 @@
 using System.Globalization;
 using Replication.Cluster.Record;
 using Replication.Hosting;
-using Replication.Primitives;
 using Replication.Raft;
-using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.Runtime;
-using Replication.Storage.Files;
 using Replication.Storage.Identity;
 using Replication.Tests.Storage.Engine;
 

@@ -1,10 +1,8 @@
 using MessagePack;
 using Replication.Cluster.Placement;
 using Replication.Cluster.Record;
-using Replication.Errors;
 using Replication.Primitives;
 using Replication.Raft;
-using Replication.Raft.Members;
 using Replication.Storage.Identity;
 
 namespace Replication.Tests.Catalog;

@@ -1,10 +1,4 @@
-using Replication.Errors;
 using Replication.Hosting;
-using Replication.Kv;
-using Replication.Log;
-using Replication.Primitives;
-using Replication.Sessions;
-using Replication.Storage.Files;
 using static Replication.Tests.Catalog.CatalogCluster;
 using static Replication.TestSupport.TestCluster;
 

@@ -1,9 +1,6 @@
 using System.Collections.Concurrent;
 using System.Diagnostics.Metrics;
-using Replication.Diagnostics;
 using Replication.Hosting;
-using Replication.Primitives;
-using Replication.Storage.Inspection;
 using static Replication.Tests.Catalog.CatalogCluster;
 using static Replication.TestSupport.TestCluster;
 

@@ -1,8 +1,6 @@
 using Replication.Backup;
 using Replication.Geo;
 using Replication.Hosting;
-using Replication.Kv;
-using Replication.Storage.Files;
 using Replication.Tests.Geo;
 using static Replication.TestSupport.TestCluster;
 

@@ -1,8 +1,6 @@
 using Replication.Cluster.Levels;
 using Replication.Cluster.Record;
-using Replication.Errors;
 using Replication.Hosting;
-using Replication.Primitives;
 using Replication.Storage.Files;
 using Replication.Storage.Identity;
 using Replication.Tests.Hosting;

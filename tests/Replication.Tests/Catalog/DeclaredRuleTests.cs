@@ -1,8 +1,6 @@
 using Replication.Cluster.Placement.Shell;
 using Replication.Hosting;
-using Replication.Primitives;
 using Replication.Raft.Primitives;
-using Replication.Raft.Quorums;
 using Replication.Transport;
 using static Replication.TestSupport.TestCluster;
 

@@ -1,10 +1,7 @@
 using Replication.Cluster.Levels;
 using Replication.Cluster.Nodes.Shell;
 using Replication.Cluster.Record;
-using Replication.Errors;
 using Replication.Hosting;
-using Replication.Storage.Files;
-using Replication.Storage.Identity;
 using Replication.Tests.Placement;
 using Replication.Transport;
 using static Replication.TestSupport.TestCluster;

@@ -5,9 +5,7 @@ using Replication.Cluster.Record;
 using Replication.Cluster.Recovery;
 using Replication.Groups.Shell;
 using Replication.Hosting;
-using Replication.Storage.Files;
 using Replication.Storage.Identity;
-using Replication.Storage.Inspection;
 using static Replication.Tests.Catalog.CatalogCluster;
 using static Replication.TestSupport.TestCluster;
 

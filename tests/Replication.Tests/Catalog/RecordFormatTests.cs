@@ -1,7 +1,6 @@
 using MessagePack;
 using Replication.Cluster.Record;
 using Replication.Cluster.Recovery;
-using Replication.Errors;
 using Replication.Hosting;
 using Replication.Storage.Files;
 

@@ -6,8 +6,6 @@ using Replication.Cluster.Recovery;
 using Replication.Groups.Recovering;
 using Replication.Primitives;
 using Replication.Raft;
-using Replication.Raft.Members;
-using Replication.Raft.Primitives;
 using Replication.Storage.Identity;
 
 namespace Replication.Tests.Catalog;

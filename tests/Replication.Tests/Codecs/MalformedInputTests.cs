@@ -1,13 +1,11 @@
 using System.Buffers;
 using MessagePack;
-using Replication.Errors;
 using Replication.Groups.Proposals;
 using Replication.Hosting;
 using Replication.Kv.Machine;
 using Replication.Log.Machine;
 using Replication.Primitives;
 using Replication.Raft;
-using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.StateMachines;
 using Replication.Tests.Serialization;

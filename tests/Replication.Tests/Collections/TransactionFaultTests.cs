@@ -1,10 +1,6 @@
 using System.Collections.Concurrent;
-using Replication.Errors;
 using Replication.Hosting;
-using Replication.Primitives;
 using Replication.Testing.Checkers;
-using Replication.Testing.Checkers.Transactions;
-using Replication.Testing.Histories;
 using Replication.Testing.Simulation.Randomness;
 
 namespace Replication.Tests.Collections;

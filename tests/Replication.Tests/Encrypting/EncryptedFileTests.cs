@@ -1,12 +1,10 @@
 using System.Runtime.CompilerServices;
-using Replication.Errors;
 using Replication.Groups.Snapshots;
 using Replication.Hosting;
 using Replication.Patterns.Transfer;
 using Replication.Storage.Encrypting;
 using Replication.Storage.Files;
 using Replication.Storage.Records;
-using Replication.Testing.Disks;
 using Replication.Testing.Simulation;
 using Replication.Transport;
 

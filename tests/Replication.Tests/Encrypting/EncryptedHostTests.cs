@@ -1,14 +1,8 @@
 using System.IO.Hashing;
 using Replication.Encryption;
-using Replication.Errors;
 using Replication.Hosting;
 using Replication.Storage.Encrypting;
 using Replication.Storage.Engine;
-using Replication.Storage.Files;
-using Replication.Storage.Identity;
-using Replication.Storage.Inspection;
-using Replication.Storage.Records;
-using Replication.Transport.InMemory;
 using static Replication.TestSupport.TestCluster;
 
 namespace Replication.Tests.Encrypting;

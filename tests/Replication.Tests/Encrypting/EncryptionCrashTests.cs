@@ -1,15 +1,11 @@
 using Replication.CrashImages.Exploring;
-using Replication.Errors;
 using Replication.Faster;
 using Replication.Hosting;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
 using Replication.Storage.Encrypting;
 using Replication.Storage.Files;
-using Replication.Storage.Identity;
-using Replication.Storage.Records;
 using Replication.Storage.Wal;
-using Replication.Testing.Disks;
 using Replication.Testing.Simulation;
 
 namespace Replication.Tests.Encrypting;

@@ -1,6 +1,5 @@
 using System.Text;
 using Replication.Encryption;
-using Replication.Errors;
 using Replication.Hosting;
 
 namespace Replication.Tests.Encrypting;

@@ -1,6 +1,5 @@
 using System.Collections.Concurrent;
 using System.Text;
-using Replication.Errors;
 using Replication.Hosting;
 using Replication.Storage.Files;
 

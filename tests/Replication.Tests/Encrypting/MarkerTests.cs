@@ -1,14 +1,9 @@
 using System.Buffers;
 using System.Collections.Concurrent;
 using Replication.Backup;
-using Replication.Errors;
 using Replication.Hosting;
-using Replication.Kv;
-using Replication.Primitives;
 using Replication.StateMachines;
 using Replication.Storage.Engine;
-using Replication.Storage.Files;
-using Replication.Storage.Identity;
 using Replication.Tests.Catalog;
 using Replication.Tests.Geo;
 using static Replication.TestSupport.TestCluster;

@@ -3,7 +3,6 @@ using System.Security.Cryptography;
 using Replication.Encryption;
 using Replication.Hosting;
 using Replication.Storage.Encrypting;
-using Replication.Storage.Files;
 
 namespace Replication.Tests.Encrypting;
 

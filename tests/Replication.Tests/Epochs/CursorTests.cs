@@ -1,11 +1,7 @@
 using Replication.Hosting;
 using Replication.Invoking;
-using Replication.Kv;
 using Replication.Kv.History;
 using Replication.Kv.Machine;
-using Replication.Log;
-using Replication.Storage.Inspection;
-using Replication.TestSupport;
 using Replication.Tests.Geo;
 using Replication.Tests.Kv.Revisions;
 using static Replication.TestSupport.TestCluster;

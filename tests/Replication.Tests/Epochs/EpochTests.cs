@@ -1,17 +1,12 @@
 using Replication.Backup;
 using Replication.Cluster.Record;
-using Replication.Errors;
 using Replication.Geo;
 using Replication.Geo.State;
 using Replication.Hosting;
-using Replication.Kv;
 using Replication.Kv.History;
 using Replication.Log.Links;
 using Replication.Log.Machine;
-using Replication.Primitives;
-using Replication.Storage.Files;
 using Replication.Storage.Identity;
-using Replication.Storage.Inspection;
 using Replication.Tests.Catalog;
 using Replication.Tests.Geo;
 using Replication.Tests.Kv.Revisions;

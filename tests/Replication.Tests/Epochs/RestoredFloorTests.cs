@@ -1,5 +1,4 @@
 using Replication.Hosting;
-using Replication.Storage.Files;
 using Replication.Tests.Backup;
 using static Replication.Tests.Catalog.CatalogCluster;
 

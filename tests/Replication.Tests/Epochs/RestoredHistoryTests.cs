@@ -1,7 +1,4 @@
 using Replication.Hosting;
-using Replication.Log;
-using Replication.Storage.Files;
-using Replication.Storage.Identity;
 using Replication.Tests.Backup;
 using Replication.Tests.Kv.Revisions;
 using static Replication.Tests.Epochs.CursorTests;

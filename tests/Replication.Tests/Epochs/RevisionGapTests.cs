@@ -1,8 +1,6 @@
 using Replication.Geo;
 using Replication.Hosting;
-using Replication.Kv;
 using Replication.Kv.History;
-using Replication.Storage.Inspection;
 using Replication.Tests.Backup;
 using Replication.Tests.Geo;
 using Replication.Tests.Kv.Revisions;

@@ -1,12 +1,9 @@
 using Replication.Backup;
 using Replication.Geo;
 using Replication.Hosting;
-using Replication.Kv;
 using Replication.Kv.EtcdMode.Shell;
 using Replication.Kv.History;
-using Replication.Storage.Files;
 using Replication.Storage.Identity;
-using Replication.Storage.Inspection;
 using Replication.Tests.Backup;
 using Replication.Tests.Catalog;
 using Replication.Tests.Geo;

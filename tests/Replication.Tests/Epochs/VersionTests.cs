@@ -1,9 +1,4 @@
 using Replication.Hosting;
-using Replication.Kv;
-using Replication.Primitives;
-using Replication.Raft.Primitives;
-using Replication.Storage.Files;
-using Replication.Storage.Inspection;
 using Replication.Tests.Geo;
 using Replication.Tests.Kv.Revisions;
 using static Replication.TestSupport.TestCluster;

@@ -1,6 +1,4 @@
-using Replication.Errors;
 using Replication.Geo;
-using Replication.Kv;
 
 namespace Replication.Tests.Geo;
 

@@ -1,7 +1,5 @@
 using Replication.Geo.Shell;
 using Replication.Geo.State;
-using Replication.Kv;
-using Replication.Primitives;
 
 namespace Replication.Tests.Geo;
 

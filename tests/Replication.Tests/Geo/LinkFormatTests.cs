@@ -1,6 +1,5 @@
 using System.IO.Compression;
 using Replication.Geo;
-using Replication.Kv;
 using static Replication.Tests.Geo.Merging.ActiveActiveTests;
 
 namespace Replication.Tests.Geo;

@@ -1,10 +1,7 @@
-using Replication.Errors;
 using Replication.Geo;
 using Replication.Geo.State;
-using Replication.Kv;
 using Replication.Kv.History;
 using Replication.Patterns.Transfer;
-using Replication.Primitives;
 
 namespace Replication.Tests.Geo;
 

@@ -1,7 +1,5 @@
-using Replication.Errors;
 using Replication.Geo;
 using Replication.Geo.State;
-using Replication.Kv;
 using static Replication.Tests.Geo.LinkTests;
 using static Replication.Tests.Geo.Merging.ActiveActiveTests;
 

@@ -1,10 +1,5 @@
-using Replication.Errors;
 using Replication.Geo;
 using Replication.Hosting;
-using Replication.Kv;
-using Replication.Log;
-using Replication.Primitives;
-using Replication.Storage.Inspection;
 
 namespace Replication.Tests.Geo;
 

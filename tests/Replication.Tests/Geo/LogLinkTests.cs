@@ -1,8 +1,5 @@
-using Replication.Errors;
 using Replication.Geo;
 using Replication.Hosting;
-using Replication.Kv;
-using Replication.Log;
 using Replication.Tests.Hosting;
 
 namespace Replication.Tests.Geo;

@@ -1,8 +1,5 @@
 using System.IO.Hashing;
-using Replication.Errors;
 using Replication.Geo;
-using Replication.Kv;
-using Replication.Log;
 
 namespace Replication.Tests.Geo;
 

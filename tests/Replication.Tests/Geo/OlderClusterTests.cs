@@ -1,8 +1,6 @@
 using System.Collections.Concurrent;
 using Replication.Geo;
 using Replication.Geo.State;
-using Replication.Kv;
-using Replication.Primitives;
 using Replication.Tests.Geo.Merging;
 using static Replication.Tests.Geo.LinkTests;
 

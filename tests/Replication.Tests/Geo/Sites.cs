@@ -1,15 +1,11 @@
 using System.Collections.Concurrent;
 using System.Runtime.CompilerServices;
-using Replication.Errors;
 using Replication.Geo;
 using Replication.Geo.Shell;
 using Replication.Geo.State;
 using Replication.Hosting;
-using Replication.Kv;
 using Replication.Raft.Primitives;
-using Replication.Storage.Files;
 using Replication.Storage.Identity;
-using Replication.Transport;
 
 namespace Replication.Tests.Geo;
 

@@ -1,9 +1,6 @@
-using Replication.Errors;
 using Replication.Geo;
 using Replication.Geo.State;
 using Replication.Hosting;
-using Replication.Log;
-using Replication.Primitives;
 using Replication.Tests.Log;
 using static Replication.Tests.Log.LogStreams;
 

@@ -1,4 +1,3 @@
-using Replication.Errors;
 using Replication.Groups.Persistence;
 using Replication.Raft;
 using Replication.Raft.Primitives;

@@ -1,9 +1,6 @@
 using Replication.Groups.Shell;
-using Replication.Primitives;
 using Replication.Raft;
-using Replication.Raft.Members;
 using Replication.Raft.Primitives;
-using Replication.Raft.Quorums;
 
 namespace Replication.Tests.Groups;
 

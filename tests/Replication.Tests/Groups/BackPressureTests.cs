@@ -1,7 +1,4 @@
 using Replication.Hosting;
-using Replication.Primitives;
-using Replication.Raft.Primitives;
-using Replication.Transport;
 
 namespace Replication.Tests.Groups;
 

@@ -1,6 +1,5 @@
 using Replication.Groups.Clocks;
 using Replication.Raft;
-using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 
 namespace Replication.Tests.Groups;

@@ -2,7 +2,6 @@ using System.Diagnostics;
 using System.Runtime.CompilerServices;
 using Microsoft.Extensions.Time.Testing;
 using Replication.Groups.Shell;
-using Replication.Primitives;
 
 namespace Replication.Tests.Groups;
 

@@ -1,8 +1,6 @@
 using Replication.Groups;
 using Replication.Groups.Shell;
 using Replication.Hosting;
-using Replication.Storage.Files;
-using Replication.Storage.Records;
 using Replication.Storage.Wal;
 
 namespace Replication.Tests.Groups;

@@ -1,11 +1,8 @@
-using Replication.Errors;
 using Replication.Groups.Proposals;
 using Replication.Groups.Shell;
 using Replication.Hosting;
-using Replication.Primitives;
 using Replication.Raft;
 using Replication.Raft.Primitives;
-using Replication.Transport;
 
 namespace Replication.Tests.Groups;
 

@@ -1,6 +1,5 @@
 using Replication.Groups;
 using Replication.Hosting;
-using Replication.Storage.Files;
 using Replication.Tests.Groups.SharedLogs;
 
 namespace Replication.Tests.Groups;

@@ -1,14 +1,11 @@
-using Replication.Errors;
 using Replication.Groups.Shell;
 using Replication.Hosting;
 using Replication.Kv.Machine;
-using Replication.Raft.Primitives;
 using Replication.StateMachines;
 using Replication.Storage.Engine;
 using Replication.Storage.Engine.Checkpoints;
 using Replication.Storage.Engine.Snapshots;
 using Replication.Storage.Files;
-using Replication.Storage.Records;
 using Replication.Storage.Tables;
 using Replication.Tests.StateMachines;
 

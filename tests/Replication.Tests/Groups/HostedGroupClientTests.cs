@@ -3,10 +3,6 @@ using Replication.Groups.Proposals;
 using Replication.Groups.Reads;
 using Replication.Groups.Shell;
 using Replication.Hosting;
-using Replication.Kv;
-using Replication.Log;
-using Replication.Primitives;
-using Replication.Storage.Files;
 using Replication.Tests.StateMachines;
 
 namespace Replication.Tests.Groups;

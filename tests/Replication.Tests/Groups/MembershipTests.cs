@@ -1,11 +1,8 @@
 using Replication.Groups;
 using Replication.Groups.Proposals;
 using Replication.Hosting;
-using Replication.Primitives;
 using Replication.Raft;
-using Replication.Raft.Members;
 using Replication.Raft.Primitives;
-using Replication.Transport;
 
 namespace Replication.Tests.Groups;
 

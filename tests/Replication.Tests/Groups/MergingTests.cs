@@ -2,8 +2,6 @@ using Replication.Groups;
 using Replication.Groups.Proposals;
 using Replication.Groups.Shell;
 using Replication.Kv.Machine;
-using Replication.Primitives;
-using Replication.Raft.Quorums;
 using Replication.Tests.StateMachines;
 
 namespace Replication.Tests.Groups;

@@ -1,6 +1,5 @@
 using Replication.Groups;
 using Replication.Groups.Scheduling;
-using Replication.Primitives;
 using Replication.Raft.Primitives;
 
 namespace Replication.Tests.Groups;

@@ -1,5 +1,4 @@
 using Replication.Groups.Proposals;
-using Replication.Primitives;
 using Replication.Raft.Primitives;
 
 namespace Replication.Tests.Groups;

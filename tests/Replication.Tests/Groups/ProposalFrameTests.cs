@@ -1,10 +1,8 @@
 using System.Text;
 using Replication.Groups.Shell;
 using Replication.Hosting;
-using Replication.Primitives;
 using Replication.Sessions;
 using Replication.StateMachines;
-using Replication.Transport;
 
 namespace Replication.Tests.Groups;
 

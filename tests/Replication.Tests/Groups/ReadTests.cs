@@ -1,5 +1,3 @@
-using Replication.Errors;
-
 namespace Replication.Tests.Groups;
 
 public sealed class ReadTests

@@ -1,5 +1,3 @@
-using Replication.Raft.Primitives;
-
 namespace Replication.Tests.Groups;
 
 public sealed class ReclaimingCheckpointTests

@@ -1,11 +1,8 @@
 using System.Buffers;
 using System.Text;
 using Replication.Hosting;
-using Replication.Raft.Primitives;
 using Replication.Sessions;
 using Replication.StateMachines;
-using Replication.Storage.Files;
-using Replication.Storage.Snapshots;
 
 namespace Replication.Tests.Groups;
 

@@ -1,8 +1,5 @@
 using Replication.Hosting;
-using Replication.Primitives;
 using Replication.Raft;
-using Replication.Raft.Primitives;
-using Replication.Transport;
 
 namespace Replication.Tests.Groups;
 

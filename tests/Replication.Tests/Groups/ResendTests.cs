@@ -1,13 +1,10 @@
 using System.Text;
 using Replication.Groups.Proposals;
 using Replication.Hosting;
-using Replication.Kv;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
-using Replication.Raft.Quorums;
 using Replication.Sessions;
 using Replication.StateMachines;
-using Replication.Transport;
 
 namespace Replication.Tests.Groups;
 

@@ -2,7 +2,6 @@ using Replication.Groups.Reads;
 using Replication.Hosting;
 using Replication.Raft;
 using Replication.Raft.Primitives;
-using Replication.Transport;
 
 namespace Replication.Tests.Groups;
 

@@ -1,7 +1,6 @@
 using Replication.Groups;
 using Replication.Groups.Snapshots;
 using Replication.Raft;
-using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.Storage.Identity;
 

@@ -1,14 +1,9 @@
 using System.Globalization;
 using Replication.Groups;
 using Replication.Hosting;
-using Replication.Primitives;
 using Replication.Raft;
-using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.Sessions;
-using Replication.Storage.Files;
-using Replication.Storage.Records;
-using Replication.Transport;
 
 namespace Replication.Tests.Groups;
 

@@ -8,16 +8,11 @@ using Replication.Groups.Persistence;
 using Replication.Groups.Proposals;
 using Replication.Groups.Scheduling;
 using Replication.Hosting;
-using Replication.Primitives;
 using Replication.Raft;
-using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.StateMachines;
-using Replication.Storage.Files;
 using Replication.Storage.Identity;
-using Replication.Storage.Records;
 using Replication.Storage.Wal;
-using Replication.Transport;
 
 namespace Replication.Tests.Groups;
 

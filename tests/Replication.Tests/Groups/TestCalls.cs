@@ -2,8 +2,6 @@ using System.Text;
 using Replication.Groups.Proposals;
 using Replication.Groups.Reads;
 using Replication.Groups.Shell;
-using Replication.Primitives;
-using Replication.Raft.Primitives;
 
 namespace Replication.Tests.Groups;
 

@@ -3,7 +3,6 @@ using Replication.Diagnostics;
 using Replication.Groups.Scheduling;
 using Replication.Hosting;
 using Replication.Raft.Primitives;
-using Replication.Transport.InMemory;
 
 namespace Replication.Tests.Groups;
 

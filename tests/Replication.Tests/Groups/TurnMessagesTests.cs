@@ -1,9 +1,6 @@
 using Replication.Groups.Scheduling;
 using Replication.Hosting;
-using Replication.Primitives;
 using Replication.Raft.Primitives;
-using Replication.Storage.Identity;
-using Replication.Transport;
 
 namespace Replication.Tests.Groups;
 

@@ -1,7 +1,5 @@
-using Replication.Errors;
 using Replication.Groups;
 using Replication.Raft;
-using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 
 namespace Replication.Tests.Groups;

@@ -1,5 +1,4 @@
 using Replication.Hosting;
-using Replication.Primitives;
 using Replication.Raft.Primitives;
 using Replication.Tests.Catalog;
 using Replication.Tests.Placement;

@@ -3,15 +3,10 @@ using Replication.Cluster.Nodes;
 using Replication.Cluster.Placement;
 using Replication.Cluster.Placement.Planning;
 using Replication.Diagnostics;
-using Replication.Groups;
 using Replication.Groups.Proposals;
 using Replication.Hosting;
-using Replication.Primitives;
 using Replication.Raft;
-using Replication.Raft.Members;
 using Replication.Raft.Primitives;
-using Replication.Raft.Quorums;
-using Replication.Storage.Identity;
 using Replication.Transport;
 
 namespace Replication.Tests.Healing;

@@ -1,7 +1,6 @@
 using System.Collections.Concurrent;
 using Replication.Hosting;
 using Replication.Storage.Engine;
-using Replication.Storage.Files;
 using Replication.Storage.Identity;
 using Replication.Tests.Catalog;
 using Replication.Tests.Storage.Engine;

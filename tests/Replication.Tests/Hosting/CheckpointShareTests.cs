@@ -1,7 +1,4 @@
 using Replication.Hosting;
-using Replication.Kv;
-using Replication.Primitives;
-using Replication.Raft.Primitives;
 
 namespace Replication.Tests.Hosting;
 

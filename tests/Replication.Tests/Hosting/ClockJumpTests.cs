@@ -1,7 +1,5 @@
 using Replication.Backup;
 using Replication.Hosting;
-using Replication.Log;
-using Replication.Primitives;
 using Replication.Storage.Files;
 using Replication.Storage.Identity;
 using Replication.Tests.Geo;

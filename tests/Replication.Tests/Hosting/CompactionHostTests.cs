@@ -1,10 +1,5 @@
-using Replication.Diagnostics;
-using Replication.Errors;
 using Replication.Groups.Shell;
 using Replication.Hosting;
-using Replication.Kv;
-using Replication.Log;
-using Replication.Primitives;
 using Replication.Storage.Engine;
 using static Replication.TestSupport.TestCluster;
 using static Replication.Tests.Hosting.SmallTableNode;

@@ -1,11 +1,6 @@
 using System.Buffers;
 using Replication.Hosting;
-using Replication.Kv;
-using Replication.Log;
-using Replication.Primitives;
-using Replication.Raft.Primitives;
 using Replication.StateMachines;
-using Replication.Storage.Files;
 using Replication.Tests.Log;
 using static Replication.TestSupport.TestCluster;
 

@@ -1,10 +1,6 @@
 using Replication.Backup;
-using Replication.Encryption;
-using Replication.Errors;
 using Replication.Hosting;
-using Replication.Primitives;
 using Replication.Storage.Identity;
-using Replication.Storage.Inspection;
 using Replication.Tests.StateMachines;
 using static Replication.TestSupport.TestCluster;
 

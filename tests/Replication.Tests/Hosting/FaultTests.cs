@@ -1,12 +1,7 @@
-using Replication.Errors;
 using Replication.Hosting;
-using Replication.Kv;
-using Replication.Primitives;
 using Replication.Raft.Primitives;
 using Replication.Storage.Identity;
-using Replication.Storage.Records;
 using Replication.Tests.Groups;
-using Replication.Transport.InMemory;
 using static Replication.TestSupport.TestCluster;
 
 namespace Replication.Tests.Hosting;

@@ -2,10 +2,6 @@ using System.Collections.Concurrent;
 using Replication.Hosting;
 using Replication.Raft.Primitives;
 using Replication.Storage.Engine;
-using Replication.Storage.Files;
-using Replication.Storage.Identity;
-using Replication.Storage.Records;
-using Replication.Transport.InMemory;
 
 namespace Replication.Tests.Hosting;
 

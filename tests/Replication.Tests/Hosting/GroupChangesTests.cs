@@ -1,11 +1,4 @@
-using Replication.Errors;
 using Replication.Hosting;
-using Replication.Kv;
-using Replication.Log;
-using Replication.Primitives;
-using Replication.Raft.Primitives;
-using Replication.Storage.Files;
-using Replication.Storage.Inspection;
 using Replication.Tests.StateMachines;
 using static Replication.TestSupport.TestCluster;
 

@@ -1,11 +1,5 @@
 using System.Collections.Concurrent;
-using Replication.Errors;
 using Replication.Hosting;
-using Replication.Kv;
-using Replication.Primitives;
-using Replication.Raft.Primitives;
-using Replication.Storage.Files;
-using Replication.Storage.Inspection;
 using Replication.Tests.Storage.Engine;
 using static Replication.TestSupport.TestCluster;
 

@@ -1,12 +1,7 @@
-using Replication.Errors;
 using Replication.Hosting;
 using Replication.Log.Machine;
-using Replication.Primitives;
-using Replication.Storage.Engine;
 using Replication.Storage.Files;
 using Replication.Storage.Identity;
-using Replication.Storage.Inspection;
-using Replication.Storage.Records;
 
 namespace Replication.Tests.Hosting;
 

@@ -1,7 +1,5 @@
 using Replication.Groups;
 using Replication.Hosting;
-using Replication.Kv;
-using Replication.Primitives;
 using Replication.Runtime;
 using static Replication.TestSupport.TestCluster;
 

@@ -1,6 +1,5 @@
 using System.Globalization;
 using Replication.Hosting;
-using Replication.Kv;
 using static Replication.TestSupport.TestCluster;
 
 namespace Replication.Tests.Hosting;

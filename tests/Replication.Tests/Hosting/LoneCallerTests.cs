@@ -3,7 +3,6 @@ using System.Reflection;
 using System.Runtime.CompilerServices;
 using Replication.Groups.Shell;
 using Replication.Hosting;
-using Replication.Kv;
 using static Replication.TestSupport.TestCluster;
 
 namespace Replication.Tests.Hosting;

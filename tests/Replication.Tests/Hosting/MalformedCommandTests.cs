@@ -1,12 +1,8 @@
 using System.Buffers;
 using Recipes;
 using Replication.Hosting;
-using Replication.Primitives;
-using Replication.Sessions;
 using Replication.StateMachines;
 using Replication.Testing.Checkers;
-using Replication.Testing.Checkers.Linearizability;
-using Replication.Testing.Histories;
 using Replication.Testing.Simulation;
 using static Replication.TestSupport.TestCluster;
 

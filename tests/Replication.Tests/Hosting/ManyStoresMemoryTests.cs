@@ -1,13 +1,8 @@
 using System.Collections.Concurrent;
-using Replication.Errors;
 using Replication.Hosting;
-using Replication.Kv;
 using Replication.Kv.History;
-using Replication.Primitives;
 using Replication.Raft;
-using Replication.Sessions;
 using Replication.Tests.Placement;
-using Replication.Transport;
 using static Replication.TestSupport.TestCluster;
 
 namespace Replication.Tests.Hosting;

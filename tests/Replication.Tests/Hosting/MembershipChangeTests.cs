@@ -1,9 +1,5 @@
-using Replication.Errors;
 using Replication.Hosting;
-using Replication.Kv;
-using Replication.Primitives;
 using Replication.Raft;
-using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using static Replication.TestSupport.TestCluster;
 

@@ -1,12 +1,9 @@
 using Replication.Groups.Resources;
 using Replication.Hosting;
 using Replication.Kv.History;
-using Replication.Log;
 using Replication.Runtime;
 using Replication.StateMachines;
 using Replication.Storage.Engine;
-using Replication.Storage.Files;
-using Replication.Storage.Records;
 using static Replication.TestSupport.TestCluster;
 
 namespace Replication.Tests.Hosting;

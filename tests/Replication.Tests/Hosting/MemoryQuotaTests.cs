@@ -1,6 +1,4 @@
 using Replication.Hosting;
-using Replication.Kv;
-using Replication.Primitives;
 using static Replication.TestSupport.TestCluster;
 
 namespace Replication.Tests.Hosting;

@@ -1,8 +1,4 @@
 using Replication.Hosting;
-using Replication.Kv;
-using Replication.Log;
-using Replication.Primitives;
-using Replication.Raft.Quorums;
 using Replication.Tests.Catalog;
 using Replication.Tests.Placement;
 using static Replication.Tests.Catalog.CatalogCluster;

@@ -1,9 +1,5 @@
 using Replication.Hosting;
 using Replication.Raft.Primitives;
-using Replication.Storage.Files;
-using Replication.Storage.Identity;
-using Replication.Storage.Records;
-using Replication.Transport.InMemory;
 
 namespace Replication.Tests.Hosting;
 

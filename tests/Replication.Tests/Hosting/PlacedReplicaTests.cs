@@ -1,17 +1,10 @@
 using System.Collections.Concurrent;
 using Replication.Cluster.Levels;
 using Replication.Cluster.Nodes.Shell;
-using Replication.Errors;
-using Replication.Groups;
 using Replication.Hosting;
-using Replication.Kv;
-using Replication.Primitives;
 using Replication.Raft;
-using Replication.Raft.Members;
 using Replication.Raft.Primitives;
-using Replication.Storage.Files;
 using Replication.Storage.Identity;
-using Replication.Storage.Inspection;
 using Replication.Tests.Storage.Engine;
 using static Replication.TestSupport.TestCluster;
 

@@ -1,5 +1,3 @@
-using Replication.Kv;
-using Replication.Primitives;
 using Replication.Storage.Tables;
 using static Replication.TestSupport.TestCluster;
 using static Replication.Tests.Hosting.SmallTableNode;

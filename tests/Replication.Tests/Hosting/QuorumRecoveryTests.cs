@@ -1,8 +1,4 @@
-using Replication.Errors;
 using Replication.Hosting;
-using Replication.Kv;
-using Replication.Storage.Files;
-using Replication.Storage.Inspection;
 using Replication.Tests.Storage.Engine;
 using static Replication.TestSupport.TestCluster;
 

@@ -1,12 +1,10 @@
 using Replication.Cluster.Levels;
-using Replication.Errors;
 using Replication.Geo.State;
 using Replication.Hosting;
 using Replication.Kv.History;
 using Replication.Kv.Machine;
 using Replication.Log.Links;
 using Replication.Storage.Engine;
-using Replication.Storage.Files;
 using Replication.Tests.Backup;
 using Replication.Tests.Geo;
 using Replication.Tests.StateMachines;

@@ -2,15 +2,10 @@ using System.Buffers;
 using System.Diagnostics.Metrics;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
-using Replication.Diagnostics;
 using Replication.Hosting;
-using Replication.Primitives;
 using Replication.Raft.Primitives;
 using Replication.StateMachines;
 using Replication.Storage.Engine;
-using Replication.Storage.Files;
-using Replication.Storage.Records;
-using Replication.Transport.InMemory;
 using static Replication.TestSupport.TestCluster;
 
 namespace Replication.Tests.Hosting;

@@ -1,9 +1,6 @@
 using System.Diagnostics;
-using Replication.Errors;
 using Replication.Groups.Shell;
 using Replication.Hosting;
-using Replication.Kv;
-using Replication.Primitives;
 using Replication.Raft.Primitives;
 using static Replication.TestSupport.TestCluster;
 

@@ -1,11 +1,7 @@
 using System.Buffers.Binary;
 using Replication.Hosting;
-using Replication.Kv;
-using Replication.Primitives;
 using Replication.Raft.Primitives;
-using Replication.Sessions;
 using Replication.StateMachines;
-using Replication.Storage.Files;
 using Replication.Storage.Snapshots;
 using Replication.Tests.StateMachines;
 

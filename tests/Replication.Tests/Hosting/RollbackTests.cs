@@ -1,11 +1,5 @@
 using Replication.Cluster.Record;
-using Replication.Errors;
 using Replication.Hosting;
-using Replication.Kv;
-using Replication.Primitives;
-using Replication.Raft.Primitives;
-using Replication.Storage.Files;
-using Replication.Storage.Inspection;
 using static Replication.TestSupport.TestCluster;
 
 namespace Replication.Tests.Hosting;

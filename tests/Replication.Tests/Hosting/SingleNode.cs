@@ -1,9 +1,5 @@
 using Replication.Hosting;
-using Replication.Primitives;
 using Replication.Raft.Primitives;
-using Replication.Storage.Engine;
-using Replication.Storage.Files;
-using Replication.Storage.Identity;
 using Replication.Tests.StateMachines;
 
 namespace Replication.Tests.Hosting;

@@ -1,8 +1,5 @@
 using System.Buffers;
-using Replication.Errors;
 using Replication.Hosting;
-using Replication.Kv;
-using Replication.Primitives;
 using Replication.Raft.Primitives;
 using Replication.StateMachines;
 using Replication.Tests.Groups;

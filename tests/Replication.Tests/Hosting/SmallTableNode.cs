@@ -1,13 +1,7 @@
 using System.Diagnostics.Metrics;
-using Replication.Diagnostics;
 using Replication.Hosting;
-using Replication.Kv;
-using Replication.Primitives;
 using Replication.Raft.Primitives;
 using Replication.Storage.Engine;
-using Replication.Storage.Files;
-using Replication.Storage.Identity;
-using Replication.Storage.Records;
 using Replication.Storage.Tables;
 using Replication.Tests.Storage.Engine;
 

@@ -1,6 +1,4 @@
 using Replication.Hosting;
-using Replication.Kv;
-using Replication.Primitives;
 using Replication.Tests.Kv.Revisions;
 using Replication.Tests.Storage.Engine;
 using static Replication.TestSupport.TestCluster;

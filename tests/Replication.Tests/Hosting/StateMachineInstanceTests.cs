@@ -2,11 +2,8 @@ using System.Buffers;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Replication.Hosting;
-using Replication.Primitives;
 using Replication.StateMachines;
 using Replication.Storage.Identity;
-using Replication.Storage.Records;
-using Replication.Transport.InMemory;
 
 namespace Replication.Tests.Hosting;
 

@@ -1,8 +1,5 @@
-using Replication.Errors;
 using Replication.Hosting;
-using Replication.Primitives;
 using Replication.Storage.Identity;
-using Replication.Storage.Inspection;
 
 namespace Replication.Tests.Hosting;
 

@@ -1,4 +1,3 @@
-using Replication.Kv;
 using Replication.Tests.Kv.Revisions;
 
 namespace Replication.Tests.Kv;

@@ -1,8 +1,4 @@
-using Replication.Errors;
-using Replication.Kv;
-using Replication.Primitives;
 using Replication.Raft.Primitives;
-using Replication.Sessions;
 using Replication.Tests.StateMachines;
 using static Replication.Tests.StateMachines.TestReplica;
 

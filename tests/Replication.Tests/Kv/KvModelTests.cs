@@ -1,9 +1,6 @@
-using Replication.Errors;
 using Replication.Hosting;
-using Replication.Kv;
 using Replication.Kv.Machine;
 using Replication.StateMachines;
-using Replication.Storage.Engine;
 using Replication.Testing.Simulation.Randomness;
 using Replication.Tests.StateMachines;
 using static Replication.Tests.StateMachines.TestReplica;

@@ -1,8 +1,5 @@
 using Replication.Codecs;
-using Replication.Errors;
-using Replication.Kv;
 using Replication.Kv.Machine;
-using Replication.Raft.Primitives;
 using Replication.StateMachines;
 using Replication.Tests.StateMachines;
 using static Replication.KeyValueOperationKind;

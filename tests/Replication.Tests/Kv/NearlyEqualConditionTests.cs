@@ -1,4 +1,3 @@
-using Replication.Kv;
 using Replication.Kv.Machine;
 using Replication.Tests.StateMachines;
 using static Replication.Tests.StateMachines.TestReplica;

@@ -1,7 +1,6 @@
 using System.Buffers;
 using MessagePack;
 using Replication.Codecs;
-using Replication.Kv;
 using Replication.Kv.Machine;
 
 namespace Replication.Tests.Kv;

@@ -1,8 +1,6 @@
-using Replication.Errors;
 using Replication.Geo.State;
 using Replication.Groups.Prefetching;
 using Replication.Hosting;
-using Replication.Kv;
 using Replication.Kv.EtcdMode;
 using Replication.Kv.Machine;
 using Replication.Kv.Prefetching;
@@ -10,7 +8,6 @@ using Replication.Kv.Transactions;
 using Replication.StateMachines;
 using Replication.Storage.Engine;
 using Replication.Storage.Engine.States;
-using Replication.Storage.Files;
 using Replication.Storage.Tables;
 using Replication.Tests.StateMachines;
 using Replication.Tests.Storage.Engine;

@@ -1,6 +1,4 @@
-using Replication.Kv;
 using Replication.Kv.Machine;
-using Replication.Sessions;
 using Replication.StateMachines;
 using Replication.Tests.StateMachines;
 using static Replication.Tests.StateMachines.TestReplica;

@@ -1,6 +1,5 @@
 using Replication.Cluster.Levels;
 using Replication.Hosting;
-using Replication.Transport;
 
 namespace Replication.Tests.Levels;
 

@@ -1,10 +1,8 @@
 using Replication.Cluster.Levels;
 using Replication.Cluster.Levels.Gates;
 using Replication.Cluster.Record;
-using Replication.Groups;
 using Replication.Hosting;
 using Replication.Raft;
-using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.Storage.Identity;
 using Replication.Transport;

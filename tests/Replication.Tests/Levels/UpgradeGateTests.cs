@@ -1,8 +1,5 @@
 using Replication.Cluster.Levels;
-using Replication.Errors;
 using Replication.Hosting;
-using Replication.Primitives;
-using Replication.Storage.Files;
 using Replication.Storage.Identity;
 using Replication.Tests.Catalog;
 using Replication.Tests.Kv.Revisions;

@@ -1,7 +1,5 @@
 using System.IO.Compression;
 using Replication.Hosting;
-using Replication.Log;
-using Replication.Storage.Files;
 using Replication.Tests.Encrypting;
 using static Replication.TestSupport.TestCluster;
 

@@ -1,5 +1,4 @@
 using Replication.Hosting;
-using Replication.Storage.Files;
 
 namespace Replication.Tests.Log;
 

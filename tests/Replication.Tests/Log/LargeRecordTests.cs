@@ -1,14 +1,9 @@
 using System.IO.Compression;
 using Replication.Cluster.Levels;
-using Replication.Errors;
 using Replication.Groups.Shell;
 using Replication.Hosting;
-using Replication.Log;
-using Replication.Primitives;
 using Replication.Salvage;
-using Replication.Storage.Files;
 using Replication.Storage.Identity;
-using Replication.Storage.Inspection;
 using Replication.Storage.Manifests;
 using Replication.Storage.Payloads;
 using Replication.Tests.Encrypting;

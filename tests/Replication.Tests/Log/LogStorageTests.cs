@@ -7,8 +7,6 @@ using Replication.Log.Links;
 using Replication.Log.Machine;
 using Replication.StateMachines;
 using Replication.Storage.Engine;
-using Replication.Storage.Files;
-using Replication.Storage.Records;
 using Replication.Storage.Tables;
 using Replication.Tests.Kv.Revisions;
 using Replication.Tests.StateMachines;

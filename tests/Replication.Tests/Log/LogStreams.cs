@@ -1,6 +1,3 @@
-using Replication.Kv;
-using Replication.Log;
-
 namespace Replication.Tests.Log;
 
 internal static class LogStreams

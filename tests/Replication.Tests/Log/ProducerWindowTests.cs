@@ -1,5 +1,4 @@
 using Replication.Log.Producing;
-using Replication.Primitives;
 using Replication.StateMachines;
 
 namespace Replication.Tests.Log;

@@ -1,13 +1,7 @@
 using Replication.Codecs;
-using Replication.Errors;
 using Replication.Hosting;
-using Replication.Kv;
-using Replication.Log;
 using Replication.Log.Machine;
-using Replication.Primitives;
-using Replication.Sessions;
 using Replication.StateMachines;
-using Replication.Storage.Engine;
 using Replication.Tests.StateMachines;
 using static Replication.Tests.StateMachines.TestReplica;
 

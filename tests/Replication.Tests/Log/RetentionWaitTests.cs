@@ -1,9 +1,7 @@
 using Replication.Cluster.Levels;
 using Replication.Hosting;
-using Replication.Log;
 using Replication.Log.Links;
 using Replication.Log.Machine;
-using Replication.Storage.Files;
 using Replication.Tests.StateMachines;
 using static Replication.Tests.Log.LogStreams;
 

@@ -1,6 +1,5 @@
 using Replication.Cluster.Levels;
 using Replication.Codecs;
-using Replication.Log;
 using Replication.Log.Links;
 using Replication.Log.Machine;
 using Replication.StateMachines;

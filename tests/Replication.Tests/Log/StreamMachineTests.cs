@@ -1,12 +1,8 @@
 using Replication.Cluster.Levels;
 using Replication.Hosting;
-using Replication.Kv;
-using Replication.Log;
 using Replication.Log.Links;
 using Replication.Log.Machine;
-using Replication.Storage.Files;
 using Replication.Testing.Conformance;
-using Replication.Testing.Conformance.Stores;
 using Replication.Testing.Simulation.Randomness;
 using Replication.Tests.Kv.Revisions;
 using Replication.Tests.StateMachines;

@@ -1,5 +1,4 @@
 using Replication.Kv;
-using Replication.Primitives;
 
 namespace Replication.Tests.Partitioning;
 

@@ -1,6 +1,3 @@
-using Replication.Errors;
-using Replication.Kv;
-using Replication.Primitives;
 using Replication.Tests.Placement;
 using static Replication.Tests.Catalog.CatalogCluster;
 

@@ -1,6 +1,5 @@
 using System.Collections.Concurrent;
 using Microsoft.Extensions.Time.Testing;
-using Replication.Kv;
 using Replication.Patterns.Partitioning;
 
 namespace Replication.Tests.Partitioning;

@@ -1,4 +1,3 @@
-using Replication.Primitives;
 using Replication.Tests.Catalog;
 using Replication.Tests.Placement;
 

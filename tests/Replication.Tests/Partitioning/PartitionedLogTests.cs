@@ -1,8 +1,5 @@
 using System.Collections.Concurrent;
 using System.Reflection;
-using Replication.Errors;
-using Replication.Kv;
-using Replication.Log;
 using Replication.Tests.Log;
 using static Replication.TestSupport.TestCluster;
 

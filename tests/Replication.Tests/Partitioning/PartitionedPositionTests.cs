@@ -1,7 +1,6 @@
 using System.Buffers.Text;
 using System.IO.Hashing;
 using System.Text.Json;
-using Replication.Log;
 
 namespace Replication.Tests.Partitioning;
 

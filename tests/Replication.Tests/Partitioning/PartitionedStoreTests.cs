@@ -1,7 +1,4 @@
-using Replication.Errors;
-using Replication.Kv;
 using Replication.Kv.Transactions;
-using Replication.Primitives;
 using Replication.Tests.Catalog;
 using static Replication.TestSupport.TestCluster;
 

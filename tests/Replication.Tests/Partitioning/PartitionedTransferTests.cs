@@ -1,6 +1,4 @@
 using System.Text;
-using Replication.Errors;
-using Replication.Log;
 
 namespace Replication.Tests.Partitioning;
 

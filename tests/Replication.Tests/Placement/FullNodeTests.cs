@@ -2,7 +2,6 @@ using Replication.Groups.Shell;
 using Replication.Hosting;
 using Replication.Primitives;
 using Replication.Runtime;
-using Replication.Storage.Files;
 using static Replication.Tests.Catalog.CatalogCluster;
 
 namespace Replication.Tests.Placement;

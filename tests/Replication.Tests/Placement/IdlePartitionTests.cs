@@ -1,8 +1,6 @@
 using System.Collections.Concurrent;
 using Replication.Hosting;
-using Replication.Primitives;
 using Replication.Raft;
-using Replication.Transport;
 using static Replication.Tests.Catalog.CatalogCluster;
 
 namespace Replication.Tests.Placement;

@@ -1,10 +1,7 @@
 using Replication.Cluster.Placement;
 using Replication.Cluster.Placement.Planning;
-using Replication.Errors;
 using Replication.Hosting;
-using Replication.Primitives;
 using Replication.Tests.Catalog;
-using Replication.Transport;
 using static Replication.Tests.Catalog.CatalogCluster;
 using static Replication.TestSupport.TestCluster;
 

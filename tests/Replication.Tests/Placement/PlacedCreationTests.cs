@@ -1,11 +1,8 @@
 using Replication.Cluster.Placement;
-using Replication.Errors;
 using Replication.Hosting;
-using Replication.Kv;
 using Replication.Kv.EtcdMode.Shell;
 using Replication.Kv.Importing;
 using Replication.Primitives;
-using Replication.Raft.Quorums;
 using Replication.Tests.Catalog;
 using static Replication.Tests.Catalog.CatalogCluster;
 using static Replication.TestSupport.TestCluster;

@@ -1,6 +1,5 @@
 using Replication.Cluster.Placement;
 using Replication.Hosting;
-using Replication.Primitives;
 using Replication.Storage.Identity;
 using static Replication.Tests.Catalog.CatalogCluster;
 

@@ -1,15 +1,9 @@
 using System.IO.Compression;
 using Replication.Cluster.Placement;
-using Replication.Errors;
 using Replication.Groups.Shell;
 using Replication.Hosting;
-using Replication.Kv;
 using Replication.Primitives;
-using Replication.Storage.Files;
-using Replication.Storage.Identity;
-using Replication.Storage.Inspection;
 using Replication.Tests.Catalog;
-using Replication.Transport;
 using static Replication.Tests.Catalog.CatalogCluster;
 using static Replication.TestSupport.TestCluster;
 

@@ -1,5 +1,4 @@
 using Replication.Cluster.Placement.Planning;
-using Replication.Primitives;
 using Replication.Raft.Primitives;
 
 namespace Replication.Tests.Placement;

@@ -1,7 +1,4 @@
-using Replication.Errors;
 using Replication.Invoking.Routing;
-using Replication.Kv;
-using Replication.Primitives;
 using static Replication.Tests.Catalog.CatalogCluster;
 
 namespace Replication.Tests.Placement;

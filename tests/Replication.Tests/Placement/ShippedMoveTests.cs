@@ -1,6 +1,5 @@
 using Replication.Cluster.Placement;
 using Replication.Hosting;
-using Replication.Storage.Files;
 using Replication.Storage.Identity;
 using Replication.Tests.Encrypting;
 using static Replication.Tests.Catalog.CatalogCluster;

@@ -1,12 +1,5 @@
 using Replication.Backup;
-using Replication.Errors;
 using Replication.Hosting;
-using Replication.Kv;
-using Replication.Primitives;
-using Replication.Raft.Quorums;
-using Replication.Sessions;
-using Replication.Storage.Files;
-using Replication.Storage.Identity;
 using Replication.Tests.Backup.Scheduling;
 using Replication.Tests.Catalog;
 using static Replication.Tests.Catalog.CatalogCluster;

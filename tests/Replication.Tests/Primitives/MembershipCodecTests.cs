@@ -1,7 +1,6 @@
 using MessagePack;
 using Replication.Primitives;
 using Replication.Raft;
-using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 
 namespace Replication.Tests.Primitives;

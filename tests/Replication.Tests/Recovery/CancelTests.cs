@@ -1,8 +1,6 @@
 using Replication.Cluster.Recovery;
-using Replication.Errors;
 using Replication.Hosting;
 using Replication.Raft.Primitives;
-using Replication.Storage.Files;
 using Replication.Storage.Identity;
 using Replication.Tests.Catalog;
 using Replication.Tests.Placement;

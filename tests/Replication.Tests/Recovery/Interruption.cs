@@ -2,7 +2,6 @@ using Replication.Cluster.Recovery;
 using Replication.Cluster.Recovery.Shell;
 using Replication.Hosting;
 using Replication.Raft.Primitives;
-using Replication.Storage.Files;
 using Replication.Tests.Catalog;
 using Replication.Tests.Placement;
 using Replication.Transport;

@@ -1,14 +1,10 @@
 using Replication.Backup;
 using Replication.Cluster.Recovery;
 using Replication.Cluster.Recovery.Shell;
-using Replication.Errors;
 using Replication.Groups.Shell;
 using Replication.Hosting;
-using Replication.Kv;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
-using Replication.Storage.Files;
-using Replication.Storage.Inspection;
 using Replication.Tests.Backup.Scheduling;
 using Replication.Tests.Catalog;
 using Replication.Tests.Placement;

@@ -1,6 +1,5 @@
 using Replication.Hosting;
 using Replication.Raft.Primitives;
-using Replication.Storage.Files;
 using Replication.Storage.Identity;
 using Replication.Transport;
 using static Replication.TestSupport.TestCluster;

@@ -2,7 +2,6 @@ using Replication.CrashImages.Exploring;
 using Replication.StateMachines;
 using Replication.Storage.Files;
 using Replication.Storage.Manifests;
-using Replication.Testing.Disks;
 using Replication.Testing.Simulation;
 using Replication.Tests.Groups.Snapshots;
 using Replication.Tests.StateMachines;

@@ -1,7 +1,5 @@
-using Replication.Errors;
 using Replication.Groups.Shell;
 using Replication.Hosting;
-using Replication.Storage.Files;
 using Replication.Tests.Storage.Engine;
 using static Replication.TestSupport.TestCluster;
 

@@ -1,11 +1,7 @@
 using Replication.Groups.Shell;
 using Replication.Hosting;
-using Replication.Kv;
-using Replication.Primitives;
 using Replication.Raft.Primitives;
-using Replication.Storage.Files;
 using Replication.Storage.Identity;
-using Replication.Transport;
 using static Replication.TestSupport.TestCluster;
 
 namespace Replication.Tests.Repair;

@@ -1,7 +1,3 @@
-using Replication.Errors;
-using Replication.Kv;
-using Replication.Log;
-using Replication.Primitives;
 using Replication.Testing.Simulation;
 using static Replication.TestSupport.TestCluster;
 

@@ -1,8 +1,6 @@
 using System.Diagnostics.Metrics;
-using Replication.Diagnostics;
 using Replication.Groups.Shell;
 using Replication.Hosting;
-using Replication.Primitives;
 using Replication.Storage.Files;
 using Replication.Storage.Identity;
 using Replication.Tests.Catalog;

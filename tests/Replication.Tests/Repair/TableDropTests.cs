@@ -1,10 +1,6 @@
-using Replication.Errors;
 using Replication.Groups.Repair;
 using Replication.Groups.Shell;
 using Replication.Hosting;
-using Replication.Kv;
-using Replication.Primitives;
-using Replication.Storage.Inspection;
 using Replication.Tests.Storage.Engine;
 using static Replication.TestSupport.TestCluster;
 

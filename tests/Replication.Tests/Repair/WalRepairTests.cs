@@ -1,13 +1,8 @@
 using Replication.CrashImages.Exploring;
-using Replication.Errors;
 using Replication.Faster;
 using Replication.Hosting;
-using Replication.Primitives;
 using Replication.Raft.Primitives;
-using Replication.Storage.Files;
-using Replication.Storage.Records;
 using Replication.Storage.Wal;
-using Replication.Testing.Disks;
 using Replication.Testing.Simulation;
 using Replication.Tests.Storage.Engine;
 

@@ -3,8 +3,6 @@ using Replication.Geo;
 using Replication.Hosting;
 using Replication.Primitives;
 using Replication.Salvage;
-using Replication.Storage.Files;
-using Replication.Storage.Identity;
 using Replication.Tests.Catalog;
 using Replication.Tests.Geo;
 using Replication.Tests.Placement;

@@ -1,14 +1,9 @@
 using System.IO.Hashing;
-using Replication.Encryption;
 using Replication.Groups.Shell;
 using Replication.Hosting;
-using Replication.Kv;
-using Replication.Primitives;
 using Replication.Salvage;
 using Replication.Storage.Engine;
-using Replication.Storage.Files;
 using Replication.Storage.Identity;
-using Replication.Storage.Inspection;
 using Replication.Storage.Manifests;
 using Replication.Storage.Migration;
 using Replication.Storage.Tables;

@@ -1,7 +1,5 @@
 using System.Globalization;
 using Replication.Hosting;
-using Replication.Kv;
-using Replication.Log;
 using Replication.Salvage;
 using Replication.Storage.Files;
 using Replication.Tests.Encrypting;

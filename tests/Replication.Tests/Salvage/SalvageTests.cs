@@ -1,13 +1,8 @@
-using Replication.Encryption;
-using Replication.Errors;
 using Replication.Hosting;
-using Replication.Kv;
-using Replication.Log;
 using Replication.Salvage;
 using Replication.Sessions;
 using Replication.Storage.Files;
 using Replication.Storage.Identity;
-using Replication.Storage.Inspection;
 using Replication.Storage.Manifests;
 using Replication.Storage.Tables;
 using Replication.Testing.Simulation;

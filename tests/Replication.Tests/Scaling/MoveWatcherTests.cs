@@ -1,10 +1,7 @@
 using Replication.Cluster.Nodes.Shell;
-using Replication.Errors;
 using Replication.Hosting;
 using Replication.Raft;
-using Replication.Raft.Members;
 using Replication.Raft.Primitives;
-using Replication.Storage.Identity;
 
 namespace Replication.Tests.Scaling;
 

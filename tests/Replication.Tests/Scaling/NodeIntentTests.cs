@@ -1,8 +1,5 @@
 using Replication.Cluster.Nodes;
-using Replication.Errors;
 using Replication.Hosting;
-using Replication.Primitives;
-using Replication.Storage.Inspection;
 using Replication.Tests.Catalog;
 using Replication.Tests.Placement;
 using static Replication.Tests.Catalog.CatalogCluster;

@@ -1,9 +1,6 @@
 using Replication.Cluster.Placement.Planning;
-using Replication.Groups;
 using Replication.Hosting;
 using Replication.Raft;
-using Replication.Raft.Members;
-using Replication.Raft.Quorums;
 
 namespace Replication.Tests.Scaling;
 

@@ -1,10 +1,7 @@
 using Replication.Groups.Resources;
 using Replication.Hosting;
-using Replication.Kv;
 using Replication.Runtime;
-using Replication.Sessions;
 using Replication.StateMachines;
-using Replication.Storage.Files;
 using Replication.Tests.StateMachines;
 using static Replication.Tests.StateMachines.TestReplica;
 

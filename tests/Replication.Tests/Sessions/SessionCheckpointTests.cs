@@ -1,9 +1,6 @@
 using System.Buffers;
 using System.Globalization;
 using Replication.Codecs;
-using Replication.Errors;
-using Replication.Kv;
-using Replication.Raft.Primitives;
 using Replication.Sessions;
 using Replication.StateMachines;
 using Replication.Tests.StateMachines;

@@ -1,6 +1,4 @@
-using Replication.Kv;
 using Replication.Kv.Machine;
-using Replication.Primitives;
 using Replication.Sessions;
 using Replication.StateMachines;
 using Replication.Tests.StateMachines;

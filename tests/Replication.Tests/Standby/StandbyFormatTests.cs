@@ -3,12 +3,8 @@ using System.Text;
 using System.Text.Json;
 using Replication.Cluster.Placement;
 using Replication.Cluster.Standby;
-using Replication.Errors;
 using Replication.Geo;
 using Replication.Hosting;
-using Replication.Kv;
-using Replication.Primitives;
-using Replication.Storage.Files;
 using static Replication.TestSupport.TestCluster;
 
 namespace Replication.Tests.Standby;

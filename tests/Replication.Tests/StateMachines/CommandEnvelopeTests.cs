@@ -1,6 +1,3 @@
-using Replication.Errors;
-using Replication.Primitives;
-using Replication.Raft.Primitives;
 using Replication.Sessions;
 using Replication.StateMachines;
 

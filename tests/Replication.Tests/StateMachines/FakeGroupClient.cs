@@ -1,9 +1,6 @@
-using Replication.Groups;
 using Replication.Groups.Shell;
 using Replication.Hosting;
-using Replication.Primitives;
 using Replication.Raft.Primitives;
-using Replication.Raft.Quorums;
 
 namespace Replication.Tests.StateMachines;
 

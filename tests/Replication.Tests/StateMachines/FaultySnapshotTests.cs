@@ -1,13 +1,7 @@
 using System.Buffers;
-using Replication.Errors;
 using Replication.Hosting;
-using Replication.Primitives;
-using Replication.Raft.Primitives;
 using Replication.StateMachines;
-using Replication.Storage.Engine;
 using Replication.Storage.Engine.States;
-using Replication.Storage.Files;
-using Replication.Storage.Identity;
 using Replication.Storage.Snapshots;
 using Replication.Tests.Kv.Revisions;
 using static Replication.TestSupport.TestCluster;

@@ -1,13 +1,7 @@
 using System.Buffers.Binary;
-using Replication.Errors;
 using Replication.Hosting;
-using Replication.Kv;
 using Replication.Raft.Primitives;
-using Replication.Sessions;
 using Replication.StateMachines;
-using Replication.Storage.Engine;
-using Replication.Storage.Files;
-using Replication.Storage.Snapshots;
 using Replication.Testing.Simulation;
 using static Replication.Tests.StateMachines.TestReplica;
 

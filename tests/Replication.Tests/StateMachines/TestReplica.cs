@@ -2,16 +2,11 @@ using System.Buffers;
 using System.Security.Cryptography;
 using Replication.Codecs;
 using Replication.Hosting;
-using Replication.Kv;
 using Replication.Kv.Machine;
 using Replication.Log.Machine;
-using Replication.Primitives;
-using Replication.Raft.Primitives;
 using Replication.Sessions;
 using Replication.StateMachines;
 using Replication.Storage.Engine;
-using Replication.Storage.Files;
-using Replication.Storage.Records;
 
 namespace Replication.Tests.StateMachines;
 

@@ -1,5 +1,4 @@
 using Replication.Geo;
-using Replication.Kv;
 using Replication.Patterns.Collections;
 using Replication.Patterns.Transfer;
 using Replication.Tests.Partitioning;

@@ -1,8 +1,5 @@
 using System.Text.Json.Nodes;
-using Replication.Errors;
 using Replication.Geo;
-using Replication.Kv;
-using Replication.Log;
 using Replication.Patterns.Collections;
 using Replication.Patterns.Transfer;
 using Replication.Tests.Geo;

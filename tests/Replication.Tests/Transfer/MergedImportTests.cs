@@ -1,5 +1,4 @@
 using System.Text;
-using Replication.Kv;
 using Replication.Testing.Conformance.Stores;
 using Replication.Tests.Geo;
 using static Replication.TxnOperation;

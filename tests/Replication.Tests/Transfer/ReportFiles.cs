@@ -1,7 +1,6 @@
 using System.Text;
 using Replication.Geo;
 using Replication.Patterns.Transfer;
-using Replication.Primitives;
 
 namespace Replication.Tests.Transfer;
 

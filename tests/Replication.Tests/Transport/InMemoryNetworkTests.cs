@@ -1,8 +1,6 @@
 using System.Threading.Channels;
 using Replication.Hosting;
 using Replication.Raft.Primitives;
-using Replication.Transport;
-using Replication.Transport.InMemory;
 
 namespace Replication.Tests.Transport;
 

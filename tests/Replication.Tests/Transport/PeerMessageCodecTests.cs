@@ -1,5 +1,4 @@
 using System.Buffers;
-using Replication.Errors;
 using Replication.Hosting;
 using Replication.Primitives;
 using Replication.Raft;

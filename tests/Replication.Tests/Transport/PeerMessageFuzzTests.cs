@@ -1,7 +1,5 @@
 using System.Buffers;
-using Replication.Errors;
 using Replication.Hosting;
-using Replication.Transport;
 
 namespace Replication.Tests.Transport;
 

@@ -1,9 +1,7 @@
 using Replication.Hosting;
 using Replication.Primitives;
 using Replication.Raft;
-using Replication.Raft.Members;
 using Replication.Raft.Primitives;
-using Replication.Raft.Quorums;
 using Replication.Transport;
 
 namespace Replication.Tests.Transport;

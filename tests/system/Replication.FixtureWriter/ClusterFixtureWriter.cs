@@ -1,10 +1,7 @@
 using System.Text.Json;
 using Replication.Backup;
 using Replication.Compatibility.Tests.Support;
-using Replication.Encryption;
 using Replication.Hosting;
-using Replication.Log;
-using Replication.Storage.Identity;
 using static Replication.Compatibility.Tests.Support.FixtureNodes;
 
 namespace Replication.FixtureWriter;

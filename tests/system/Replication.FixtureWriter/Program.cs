@@ -3,11 +3,7 @@ using Replication;
 using Replication.Faster.Tests.Compatibility;
 using Replication.FixtureWriter;
 using Replication.Hosting;
-using Replication.Kv;
-using Replication.Primitives;
 using Replication.Raft.Primitives;
-using Replication.Sessions;
-using Replication.Storage.Identity;
 using static Replication.Faster.Tests.Compatibility.FixtureCluster;
 
 if (args is not [string live, string output, string libraries])

@@ -3,7 +3,6 @@ using System.Text.Json;
 using Replication.Backup;
 using Replication.Compatibility.Tests.Support;
 using Replication.Compatibility.Tests.Support.Services;
-using Replication.Encryption;
 using Replication.Hosting;
 using static Replication.FixtureWriter.Checks;
 

@@ -1,9 +1,7 @@
 using System.Text.Json;
 using Replication.Faster.Tests.Compatibility;
 using Replication.Hosting;
-using Replication.Kv;
 using Replication.Raft.Primitives;
-using Replication.Storage.Identity;
 using static Replication.Faster.Tests.Compatibility.FixtureCluster;
 
 namespace Replication.FixtureWriter;

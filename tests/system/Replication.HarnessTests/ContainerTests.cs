@@ -3,9 +3,6 @@ using Harness.Campaigns;
 using Harness.Drivers;
 using Harness.Nemeses;
 using KvProcesses.Clients;
-using Replication.Errors;
-using Replication.Grpc;
-using Replication.Primitives;
 
 namespace Replication.HarnessTests;
 

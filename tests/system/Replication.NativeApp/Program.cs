@@ -2,7 +2,6 @@ using System.Text.Json.Serialization;
 using Microsoft.Extensions.Options;
 using Recipes;
 using Replication;
-using Replication.Grpc;
 
 // snippet: service
 WebApplicationBuilder builder = WebApplication.CreateSlimBuilder(args);

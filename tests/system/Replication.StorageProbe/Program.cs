@@ -1,11 +1,8 @@
 using System.Globalization;
-using Replication.Errors;
 using Replication.Faster;
 using Replication.Hosting;
 using Replication.Raft.Primitives;
-using Replication.Storage.Files;
 using Replication.Storage.Identity;
-using Replication.Storage.Records;
 
 namespace Replication.StorageProbe;
 

@@ -6,9 +6,7 @@ using Harness.Operations.Steps;
 using Harness.Streams;
 using KvProcesses.Workloads;
 using Replication;
-using Replication.Primitives;
 using Replication.Testing.Checkers;
-using Replication.Testing.Histories;
 
 namespace Harness.Disasters.Clients;
 

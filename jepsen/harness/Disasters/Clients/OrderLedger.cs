@@ -1,7 +1,6 @@
 using System.Collections.Concurrent;
 using Harness.Operations;
 using Replication;
-using Replication.Primitives;
 
 namespace Harness.Disasters.Clients;
 

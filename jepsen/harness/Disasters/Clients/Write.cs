@@ -1,5 +1,4 @@
 using Replication;
-using Replication.Primitives;
 
 namespace Harness.Disasters.Clients;
 

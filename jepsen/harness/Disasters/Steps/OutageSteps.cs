@@ -2,7 +2,6 @@ using Harness.Operations;
 using Harness.Operations.Steps;
 using KvProcesses.Workloads;
 using Replication;
-using Replication.Errors;
 
 namespace Harness.Disasters.Steps;
 

@@ -2,7 +2,6 @@ using System.Diagnostics;
 using Harness.Workloads;
 using KvProcesses.Processes;
 using Replication;
-using Replication.Grpc;
 using Replication.TestSupport;
 
 namespace Harness.Federation.PostgreSql;

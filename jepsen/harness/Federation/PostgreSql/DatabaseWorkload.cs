@@ -2,12 +2,8 @@ using System.Diagnostics;
 using Harness.Regions;
 using Harness.Workloads;
 using Replication;
-using Replication.Errors;
 using Replication.Federation;
-using Replication.Grpc;
-using Replication.Kv;
 using Replication.Testing.Checkers;
-using Replication.Testing.Histories;
 
 namespace Harness.Federation.PostgreSql;
 

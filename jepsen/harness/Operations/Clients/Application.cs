@@ -1,6 +1,5 @@
 using Harness.Streams;
 using Replication;
-using Replication.Grpc;
 
 namespace Harness.Operations.Clients;
 

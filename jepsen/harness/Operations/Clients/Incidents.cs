@@ -1,7 +1,5 @@
 using System.Collections.Concurrent;
 using Replication;
-using Replication.Errors;
-using Replication.Kv;
 
 namespace Harness.Operations.Clients;
 

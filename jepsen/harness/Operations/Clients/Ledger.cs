@@ -1,6 +1,5 @@
 using System.Collections.Concurrent;
 using Replication;
-using Replication.Primitives;
 
 namespace Harness.Operations.Clients;
 

@@ -1,5 +1,4 @@
 using Replication;
-using Replication.Kv;
 
 namespace Harness.Operations.Clients;
 

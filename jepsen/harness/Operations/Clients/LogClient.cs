@@ -2,8 +2,6 @@ using System.Collections.Concurrent;
 using System.Text;
 using Harness.Streams;
 using Replication;
-using Replication.Log;
-using Replication.Primitives;
 
 namespace Harness.Operations.Clients;
 

@@ -1,8 +1,6 @@
 using System.Collections.Immutable;
 using Harness.Streams;
 using Replication;
-using Replication.Kv;
-using Replication.Primitives;
 
 namespace Harness.Operations.Clients;
 

@@ -1,8 +1,6 @@
 using Harness.Streams;
 using Replication;
-using Replication.Primitives;
 using Replication.Testing.Checkers;
-using Replication.Testing.Histories;
 
 namespace Harness.Operations.Clients;
 

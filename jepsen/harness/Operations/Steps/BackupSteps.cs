@@ -2,8 +2,6 @@ using System.Text.Json;
 using Harness.Operations.Clients;
 using KvProcesses.Workloads;
 using Replication;
-using Replication.Grpc;
-using Replication.Kv;
 
 namespace Harness.Operations.Steps;
 

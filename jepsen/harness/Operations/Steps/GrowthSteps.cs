@@ -2,7 +2,6 @@ using Harness.Operations.Clients;
 using KvProcesses.Processes;
 using KvProcesses.Workloads;
 using Replication;
-using Replication.Grpc;
 using Replication.Hosting;
 
 namespace Harness.Operations.Steps;

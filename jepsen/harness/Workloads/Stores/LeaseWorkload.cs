@@ -1,10 +1,7 @@
 using System.Diagnostics;
 using KvProcesses.Workloads;
 using Replication;
-using Replication.Kv;
 using Replication.Testing.Checkers;
-using Replication.Testing.Checkers.Stores;
-using Replication.Testing.Histories;
 
 namespace Harness.Workloads.Stores;
 

@@ -1,11 +1,6 @@
 using System.Collections.Concurrent;
 using Replication;
-using Replication.Grpc;
-using Replication.Kv;
-using Replication.Primitives;
 using Replication.Testing.Checkers;
-using Replication.Testing.Checkers.Stores;
-using Replication.Testing.Histories;
 
 namespace Harness.Workloads.Stores;
 

@@ -1,8 +1,5 @@
 using Replication;
-using Replication.Errors;
-using Replication.Kv;
 using Replication.Testing.Checkers;
-using Replication.Testing.Checkers.Stores;
 
 namespace Harness.Workloads.Stores;
 

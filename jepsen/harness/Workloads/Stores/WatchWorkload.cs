@@ -1,9 +1,7 @@
 using System.Collections.Concurrent;
 using KvProcesses.Workloads;
 using Replication;
-using Replication.Kv;
 using Replication.Testing.Checkers;
-using Replication.Testing.Histories;
 
 namespace Harness.Workloads.Stores;
 

@@ -2,8 +2,6 @@ using System.CommandLine;
 using System.Text.Json;
 using System.Text.Json.Nodes;
 using Replication.Cli.Output;
-using Replication.Errors;
-using Replication.Grpc;
 using Replication.Grpc.Doctor;
 using Replication.Parsing;
 

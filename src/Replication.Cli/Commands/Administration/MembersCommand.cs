@@ -1,12 +1,8 @@
 using System.CommandLine;
 using Replication.Cli.Output;
 using Replication.Cli.Settings;
-using Replication.Errors;
-using Replication.Grpc;
 using Replication.Grpc.Surveys;
 using Replication.Hosting;
-using Replication.Primitives;
-using Replication.Storage.Identity;
 
 namespace Replication.Cli.Commands;
 

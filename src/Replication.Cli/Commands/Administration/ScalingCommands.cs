@@ -1,15 +1,11 @@
 using System.CommandLine;
 using Replication.Cli.Output;
 using Replication.Cli.Settings;
-using Replication.Errors;
-using Replication.Grpc;
 using Replication.Grpc.Doctor;
 using Replication.Hosting;
 using Replication.Parsing;
 using Replication.Raft;
-using Replication.Raft.Members;
 using Replication.Raft.Primitives;
-using Replication.Storage.Identity;
 
 namespace Replication.Cli.Commands;
 

@@ -1,10 +1,7 @@
 using System.CommandLine;
 using System.Text.Json;
 using System.Text.Json.Nodes;
-using Replication.Access;
 using Replication.Cli.Output;
-using Replication.Groups;
-using Replication.Grpc;
 using Replication.Grpc.Doctor;
 using Replication.Grpc.Remote;
 using Replication.Grpc.Surveys;

@@ -3,7 +3,6 @@ using System.Globalization;
 using System.Text.Json.Nodes;
 using Replication.Cli.Output;
 using Replication.Cluster.Record.Shell;
-using Replication.Errors;
 using Replication.Hosting;
 using Replication.Primitives;
 

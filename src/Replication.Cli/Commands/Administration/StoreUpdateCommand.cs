@@ -2,7 +2,6 @@ using System.CommandLine;
 using System.Globalization;
 using Replication.Cli.Output;
 using Replication.Cli.Settings;
-using Replication.Grpc;
 using Replication.Hosting;
 
 namespace Replication.Cli.Commands;

@@ -1,6 +1,5 @@
 using System.CommandLine;
 using Replication.Cli.Output;
-using Replication.Grpc;
 using Replication.Raft.Primitives;
 
 namespace Replication.Cli.Commands;

@@ -5,18 +5,12 @@ using Replication.Access;
 using Replication.Backup;
 using Replication.Cli.Output;
 using Replication.Cli.Settings;
-using Replication.Encryption;
-using Replication.Errors;
-using Replication.Grpc;
 using Replication.Grpc.Api;
 using Replication.Grpc.Surveys;
 using Replication.Hosting;
-using Replication.Kv;
 using Replication.Kv.Shell;
 using Replication.Parsing;
-using Replication.Primitives;
 using Replication.Storage.Files;
-using Replication.Storage.Identity;
 
 namespace Replication.Cli.Commands;
 

@@ -4,10 +4,8 @@ using Replication.Backup;
 using Replication.Backup.Copying;
 using Replication.Cli.Settings;
 using Replication.Cluster.Record.Shell;
-using Replication.Errors;
 using Replication.Hosting;
 using Replication.Kv.Shell;
-using Replication.Primitives;
 
 namespace Replication.Cli.Commands;
 

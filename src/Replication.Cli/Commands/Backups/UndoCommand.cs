@@ -3,9 +3,7 @@ using Replication.Backup;
 using Replication.Backup.Format;
 using Replication.Cli.Output;
 using Replication.Cli.Settings;
-using Replication.Errors;
 using Replication.Patterns.Undo;
-using Replication.Primitives;
 
 namespace Replication.Cli.Commands;
 

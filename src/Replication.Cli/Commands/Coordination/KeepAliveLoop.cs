@@ -1,6 +1,3 @@
-using Replication.Access;
-using Replication.Errors;
-using Replication.Kv;
 using Replication.Patterns.Coordination;
 
 namespace Replication.Cli.Commands;

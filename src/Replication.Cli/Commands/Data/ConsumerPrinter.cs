@@ -1,8 +1,6 @@
 using System.Collections.Concurrent;
 using Microsoft.Extensions.Logging;
 using Replication.Cli.Output;
-using Replication.Errors;
-using Replication.Log;
 
 namespace Replication.Cli.Commands;
 

@@ -3,7 +3,6 @@ using System.Text;
 using Replication.Cli.Output;
 using Replication.Cli.Settings;
 using Replication.Errors;
-using Replication.Kv;
 using Replication.Parsing;
 using Replication.Primitives;
 

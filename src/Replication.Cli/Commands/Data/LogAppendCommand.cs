@@ -1,8 +1,6 @@
 using System.CommandLine;
 using System.Text.Json.Nodes;
 using Replication.Cli.Settings;
-using Replication.Grpc;
-using Replication.Log;
 using Replication.Primitives;
 
 namespace Replication.Cli.Commands;

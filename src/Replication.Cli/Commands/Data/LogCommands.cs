@@ -3,7 +3,6 @@ using System.Text.Json.Nodes;
 using Replication.Cli.Output;
 using Replication.Cli.Settings;
 using Replication.Grpc.Doctor;
-using Replication.Log;
 using Replication.Parsing;
 using Replication.Patterns.Partitioning;
 

@@ -1,8 +1,6 @@
 using System.CommandLine;
 using System.Text.Json.Nodes;
 using Replication.Cli.Output;
-using Replication.Errors;
-using Replication.Log;
 using Replication.Patterns.Partitioning;
 
 namespace Replication.Cli.Commands;

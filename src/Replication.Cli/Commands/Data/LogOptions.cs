@@ -1,9 +1,6 @@
 using System.CommandLine;
 using System.Text.Json.Nodes;
 using Replication.Cli.Settings;
-using Replication.Grpc;
-using Replication.Kv;
-using Replication.Log;
 using Replication.Patterns.Partitioning;
 
 namespace Replication.Cli.Commands;

@@ -2,10 +2,6 @@ using System.CommandLine;
 using System.Text;
 using System.Text.Json.Nodes;
 using Replication.Cli.Output;
-using Replication.Errors;
-using Replication.Grpc;
-using Replication.Kv;
-using Replication.Log;
 
 namespace Replication.Cli.Commands;
 

@@ -3,7 +3,6 @@ using System.Diagnostics;
 using System.Text.Json;
 using System.Text.Json.Nodes;
 using Replication.Cli.Output;
-using Replication.Kv;
 
 namespace Replication.Cli.Commands;
 

@@ -3,8 +3,6 @@ using System.Text.Json;
 using System.Text.Json.Nodes;
 using Replication.Cli.Output;
 using Replication.Cli.Settings;
-using Replication.Grpc;
-using Replication.Kv;
 
 namespace Replication.Cli.Commands;
 

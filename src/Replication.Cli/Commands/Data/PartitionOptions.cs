@@ -1,5 +1,4 @@
 using System.CommandLine;
-using Replication.Kv;
 using Replication.Parsing;
 using Replication.Primitives;
 

@@ -2,8 +2,6 @@ using System.CommandLine;
 using System.Text.Json.Nodes;
 using Replication.Cli.Output;
 using Replication.Cli.Settings;
-using Replication.Errors;
-using Replication.Kv;
 
 namespace Replication.Cli.Commands;
 

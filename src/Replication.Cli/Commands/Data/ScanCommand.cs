@@ -1,7 +1,6 @@
 using System.CommandLine;
 using System.Text.Json.Nodes;
 using Replication.Cli.Output;
-using Replication.Kv;
 using Replication.Patterns.Partitioning;
 
 namespace Replication.Cli.Commands;

@@ -1,8 +1,6 @@
 using System.CommandLine;
 using System.Text;
 using Replication.Cli.Settings;
-using Replication.Kv;
-using Replication.Primitives;
 
 namespace Replication.Cli.Commands;
 

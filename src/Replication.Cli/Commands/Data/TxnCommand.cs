@@ -4,7 +4,6 @@ using System.Text.Json.Nodes;
 using Replication.Cli.Output;
 using Replication.Cli.Transactions;
 using Replication.Errors;
-using Replication.Kv;
 using Replication.Parsing;
 using Replication.Primitives;
 

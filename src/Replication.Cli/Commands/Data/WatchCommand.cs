@@ -2,11 +2,8 @@ using System.CommandLine;
 using System.Text.Json.Nodes;
 using Replication.Cli.Output;
 using Replication.Cli.Settings;
-using Replication.Errors;
-using Replication.Kv;
 using Replication.Parsing;
 using Replication.Patterns.Partitioning;
-using Replication.Primitives;
 
 namespace Replication.Cli.Commands;
 

@@ -1,6 +1,5 @@
 using System.CommandLine;
 using Replication.Cli.Output;
-using Replication.Kv;
 using Replication.Patterns.Partitioning;
 
 namespace Replication.Cli.Commands;

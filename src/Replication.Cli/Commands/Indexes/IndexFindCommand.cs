@@ -1,7 +1,6 @@
 using System.CommandLine;
 using System.Text.Json;
 using Replication.Cli.Output;
-using Replication.Kv;
 using Replication.Patterns.Collections;
 
 namespace Replication.Cli.Commands;

@@ -3,7 +3,6 @@ using System.Text.Json;
 using System.Text.Json.Nodes;
 using Replication.Cli.Output;
 using Replication.Indexing;
-using Replication.Kv;
 
 namespace Replication.Cli.Commands;
 

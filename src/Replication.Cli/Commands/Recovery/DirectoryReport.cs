@@ -1,7 +1,5 @@
 using System.Text.Json.Nodes;
 using Replication.Hosting;
-using Replication.Raft.Primitives;
-using Replication.Storage.Inspection;
 
 namespace Replication.Cli.Commands;
 

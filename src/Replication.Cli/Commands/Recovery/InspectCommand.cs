@@ -1,8 +1,6 @@
 using Replication.Cli.Output;
 using Replication.Cli.Settings;
 using Replication.Hosting;
-using Replication.Storage.Files;
-using Replication.Storage.Inspection;
 
 namespace Replication.Cli.Commands;
 

@@ -3,10 +3,7 @@ using System.Text.Json.Nodes;
 using Replication.Cli.Output;
 using Replication.Cli.Settings;
 using Replication.Hosting;
-using Replication.Kv;
 using Replication.Salvage;
-using Replication.Storage.Files;
-using Replication.Storage.Identity;
 
 namespace Replication.Cli.Commands;
 

@@ -2,10 +2,6 @@ using System.CommandLine;
 using System.Runtime.CompilerServices;
 using Replication.Access;
 using Replication.Cli.Output;
-using Replication.Errors;
-using Replication.Grpc;
-using Replication.Kv;
-using Replication.Log;
 using Replication.Parsing;
 
 namespace Replication.Cli.Commands;

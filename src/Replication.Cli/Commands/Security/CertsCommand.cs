@@ -2,7 +2,6 @@ using System.CommandLine;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using Replication.Cli.Output;
-using Replication.Cli.Settings;
 using Replication.Grpc.Settings;
 using Replication.Parsing;
 using Replication.Primitives;

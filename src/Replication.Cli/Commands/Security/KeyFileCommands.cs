@@ -1,6 +1,5 @@
 using System.CommandLine;
 using Replication.Cli.Output;
-using Replication.Encryption;
 using Replication.Hosting;
 using Replication.Parsing;
 

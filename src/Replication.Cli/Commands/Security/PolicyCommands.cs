@@ -3,7 +3,6 @@ using System.Text.Json.Nodes;
 using Replication.Access;
 using Replication.Access.Rules;
 using Replication.Cli.Output;
-using Replication.Kv;
 
 namespace Replication.Cli.Commands;
 

@@ -2,7 +2,6 @@ using System.CommandLine;
 using System.Runtime.ExceptionServices;
 using System.Text.Json.Nodes;
 using Replication.Cli.Output;
-using Replication.Errors;
 using Replication.Geo;
 using Replication.Parsing;
 using Replication.Primitives;

@@ -5,8 +5,6 @@ using Replication.Cluster.Nodes.Shell;
 using Replication.Cluster.Record.Shell;
 using Replication.Grpc;
 using Replication.Hosting;
-using Replication.Storage.Files;
-using Replication.Storage.Identity;
 
 namespace Replication.Cli.Commands;
 

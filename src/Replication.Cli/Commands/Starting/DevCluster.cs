@@ -2,14 +2,12 @@ using System.Net;
 using System.Text;
 using Microsoft.Extensions.Logging;
 using Replication.Cli.Settings;
-using Replication.Errors;
 using Replication.Etcd;
 using Replication.Grpc;
 using Replication.Hosting;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
 using Replication.Storage.Files;
-using Replication.Storage.Identity;
 
 namespace Replication.Cli.Commands;
 

@@ -1,7 +1,5 @@
 using Replication.Cli.Settings;
 using Replication.Hosting;
-using Replication.Storage.Files;
-using Replication.Storage.Identity;
 
 namespace Replication.Cli.Commands;
 

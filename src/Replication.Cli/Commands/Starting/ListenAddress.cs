@@ -1,7 +1,6 @@
 using System.Net;
 using Replication.Hosting;
 using Replication.Raft.Primitives;
-using Replication.Storage.Identity;
 
 namespace Replication.Cli.Commands;
 

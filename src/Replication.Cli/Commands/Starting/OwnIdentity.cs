@@ -1,10 +1,8 @@
 using System.Net;
 using Replication.Cli.Settings;
 using Replication.Cluster.Nodes.Shell;
-using Replication.Grpc;
 using Replication.Grpc.Founding;
 using Replication.Hosting;
-using Replication.Storage.Files;
 using Replication.Storage.Identity;
 
 namespace Replication.Cli.Commands;

@@ -1,6 +1,5 @@
 using Replication.Cli.Settings;
 using Replication.Hosting;
-using Replication.Storage.Identity;
 
 namespace Replication.Cli.Commands;
 

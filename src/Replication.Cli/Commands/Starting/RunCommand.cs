@@ -9,7 +9,6 @@ using Replication.Etcd;
 using Replication.Faster;
 using Replication.Grpc;
 using Replication.Hosting;
-using Replication.Storage.Identity;
 
 namespace Replication.Cli.Commands;
 

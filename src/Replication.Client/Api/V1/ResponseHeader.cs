@@ -1,5 +1,3 @@
-using Replication.Kv;
-
 namespace Replication.Grpc.Api.V1;
 
 internal sealed partial class ResponseHeader

@@ -1,11 +1,7 @@
-using Replication.Cluster.Placement.Shell;
 using Replication.Cluster.Record.Shell;
-using Replication.Errors;
 using Replication.Grpc.Api.V1;
 using Replication.Hosting;
 using static Replication.Grpc.Remote.ClusterMethods;
-using GroupId = Replication.GroupId;
-using GroupKind = Replication.GroupKind;
 
 namespace Replication.Grpc.Remote;
 

@@ -1,10 +1,8 @@
 using Replication.Cluster.Nodes.Shell;
-using Replication.Errors;
 using Replication.Grpc.Api;
 using Replication.Grpc.Api.V1;
 using Replication.Hosting;
 using Replication.Raft.Primitives;
-using Replication.Storage.Identity;
 using static Replication.Grpc.Remote.ClusterMethods;
 
 namespace Replication.Grpc.Remote;

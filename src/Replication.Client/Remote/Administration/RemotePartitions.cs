@@ -1,7 +1,6 @@
 using Grpc.Core;
 using Replication.Cluster.Record.Shell;
 using Replication.Grpc.Api.V1;
-using GroupKind = Replication.GroupKind;
 
 namespace Replication.Grpc.Remote;
 

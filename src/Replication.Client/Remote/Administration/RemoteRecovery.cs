@@ -1,4 +1,3 @@
-using Replication.Errors;
 using Replication.Grpc.Api.V1;
 
 namespace Replication.Grpc.Remote;

@@ -1,7 +1,6 @@
 using System.Text.Json;
 using Replication.Backup.Copying;
 using Replication.Backup.Format;
-using Replication.Errors;
 using Replication.Geo.State;
 using Replication.Grpc.Api;
 using Replication.Grpc.Api.V1;

@@ -1,9 +1,5 @@
-using Replication.Errors;
 using Replication.Grpc.Api;
 using Replication.Grpc.Api.V1;
-using Replication.Kv;
-using Replication.Log;
-using WriteOutcome = Replication.WriteOutcome;
 
 namespace Replication.Grpc.Remote;
 

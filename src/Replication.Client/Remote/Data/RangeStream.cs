@@ -5,7 +5,6 @@ using Replication.Errors;
 using Replication.Grpc.Api;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Calls;
-using Replication.Kv;
 
 namespace Replication.Grpc.Remote;
 

@@ -4,8 +4,6 @@ using Replication.Errors;
 using Replication.Grpc.Api;
 using Replication.Grpc.Api.V1;
 using Replication.Invoking;
-using Replication.Kv;
-using Replication.Log;
 
 namespace Replication.Grpc.Remote;
 

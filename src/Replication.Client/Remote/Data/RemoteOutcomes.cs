@@ -2,11 +2,8 @@ using Replication.Errors;
 using Replication.Grpc.Api;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Authorization;
-using Replication.Kv;
 using Replication.Raft.Primitives;
-using RejectReason = Replication.RejectReason;
 using WireReason = Replication.Grpc.Api.V1.RejectReason;
-using WriteOutcome = Replication.WriteOutcome;
 
 namespace Replication.Grpc.Remote;
 

@@ -1,5 +1,4 @@
 using Replication.Grpc.Api.V1;
-using Replication.Sessions;
 
 namespace Replication.Grpc.Remote;
 

@@ -1,5 +1,3 @@
-using Replication.Kv;
-
 namespace Replication.Grpc.Remote;
 
 /// <summary>Reads from one state that take several calls. The first call chooses the state, and later ones read at its

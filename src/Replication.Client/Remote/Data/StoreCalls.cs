@@ -3,7 +3,6 @@ using Grpc.Core;
 using Replication.Errors;
 using Replication.Grpc.Api;
 using Replication.Grpc.Api.V1;
-using Replication.Kv;
 
 namespace Replication.Grpc.Remote;
 

@@ -1,7 +1,6 @@
 using Replication.Errors;
 using Replication.Grpc.Api;
 using Replication.Grpc.Api.V1;
-using Replication.Kv;
 using static Replication.StoreRequest;
 
 namespace Replication.Grpc.Remote;

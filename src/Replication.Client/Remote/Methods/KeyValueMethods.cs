@@ -2,7 +2,6 @@ using Google.Protobuf;
 using Replication.Errors;
 using Replication.Grpc.Api;
 using Replication.Grpc.Api.V1;
-using Replication.Kv;
 
 namespace Replication.Grpc.Remote;
 

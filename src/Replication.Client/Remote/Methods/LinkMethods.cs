@@ -1,7 +1,6 @@
 using Replication.Errors;
 using Replication.Geo.State;
 using Replication.Grpc.Api.V1;
-using Replication.Kv;
 
 namespace Replication.Grpc.Remote;
 

@@ -1,6 +1,5 @@
 using Replication.Errors;
 using Replication.Grpc.Api.V1;
-using Replication.Kv;
 
 namespace Replication.Grpc.Remote;
 

@@ -2,7 +2,6 @@ using Grpc.Core;
 using Replication.Grpc.Api;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Calls;
-using Replication.Kv;
 
 namespace Replication.Grpc.Remote;
 

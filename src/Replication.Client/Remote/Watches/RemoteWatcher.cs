@@ -5,7 +5,6 @@ using Replication.Grpc.Api;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Calls;
 using Replication.Invoking;
-using Replication.Kv;
 
 namespace Replication.Grpc.Remote;
 

@@ -1,6 +1,5 @@
 using System.Threading.Tasks.Sources;
 using Grpc.Core;
-using Replication.Kv;
 
 namespace Replication.Grpc.Remote;
 

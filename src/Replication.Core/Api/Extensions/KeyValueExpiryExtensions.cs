@@ -1,5 +1,3 @@
-using Replication.Errors;
-using Replication.Kv;
 using static Replication.ValueFormats;
 
 namespace Replication;

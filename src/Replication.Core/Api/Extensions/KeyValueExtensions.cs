@@ -1,6 +1,4 @@
 using System.Runtime.CompilerServices;
-using Replication.Kv;
-using Replication.Sessions;
 using static Replication.ValueFormats;
 
 namespace Replication;

@@ -1,5 +1,4 @@
 using System.Runtime.CompilerServices;
-using Replication.Kv;
 using static Replication.ValueFormats;
 
 namespace Replication;

@@ -1,4 +1,3 @@
-using Replication.Kv;
 using static Replication.ValueFormats;
 
 namespace Replication;

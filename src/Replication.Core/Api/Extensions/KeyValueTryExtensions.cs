@@ -1,6 +1,3 @@
-using Replication.Kv;
-using Replication.Sessions;
-
 namespace Replication;
 
 /// <summary>Writes that return a rejected or indeterminate outcome, which the caller must check. Their counterparts in

@@ -1,7 +1,5 @@
 using System.Diagnostics.CodeAnalysis;
 using MessagePack;
-using Replication.Kv;
-using Replication.Log;
 using Replication.Values;
 using static Replication.ValueFormats;
 

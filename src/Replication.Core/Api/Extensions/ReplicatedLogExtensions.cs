@@ -1,8 +1,6 @@
 using System.Diagnostics.CodeAnalysis;
 using System.Text.Json;
 using System.Text.Json.Serialization.Metadata;
-using Replication.Log;
-using Replication.Sessions;
 using Replication.Values;
 using static Replication.ValueFormats;
 

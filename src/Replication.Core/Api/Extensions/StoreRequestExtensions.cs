@@ -1,6 +1,3 @@
-using Replication.Kv;
-using Replication.Sessions;
-
 namespace Replication;
 
 /// <summary>The calls for a store's leases, sessions, indexes, history and tentative writes.</summary>

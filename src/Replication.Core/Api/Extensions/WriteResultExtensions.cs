@@ -1,8 +1,5 @@
 using System.Runtime.CompilerServices;
 using Replication.Hosting;
-using Replication.Kv;
-using Replication.Log;
-using Replication.Primitives;
 
 namespace Replication;
 

@@ -1,6 +1,4 @@
 using System.Collections.ObjectModel;
-using Replication.Kv;
-using Replication.Primitives;
 using Replication.Raft.Primitives;
 
 namespace Replication;

@@ -1,5 +1,3 @@
-using Replication.Primitives;
-
 namespace Replication;
 
 /// <summary>Selects changes for the change feed or a watch.</summary>

@@ -1,5 +1,3 @@
-using Replication.Sessions;
-
 namespace Replication;
 
 /// <summary>The options of one write.</summary>

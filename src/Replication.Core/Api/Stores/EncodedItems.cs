@@ -1,7 +1,6 @@
 using System.Buffers;
 using Replication.Codecs;
 using Replication.Primitives;
-using Replication.Raft.Primitives;
 
 namespace Replication;
 

@@ -1,5 +1,3 @@
-using Replication.Raft.Primitives;
-
 namespace Replication;
 
 /// <summary>Operations and conditions that execute atomically: if any condition fails, nothing changes. Not

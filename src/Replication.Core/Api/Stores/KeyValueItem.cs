@@ -1,7 +1,5 @@
-using Replication.Hosting;
 using Replication.Kv.Leases;
 using Replication.Primitives;
-using Replication.Raft.Primitives;
 
 namespace Replication;
 

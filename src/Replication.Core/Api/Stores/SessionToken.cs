@@ -5,7 +5,6 @@ using System.IO.Hashing;
 using System.Text.Json.Serialization;
 using Replication.Codecs;
 using Replication.Kv.History;
-using Replication.Primitives;
 
 namespace Replication;
 

@@ -1,5 +1,4 @@
 using System.Diagnostics.CodeAnalysis;
-using Replication.Kv;
 using Replication.Primitives;
 using Replication.Sessions;
 

@@ -1,6 +1,5 @@
 using System.Globalization;
 using System.Text;
-using Replication.Primitives;
 using Replication.Raft.Primitives;
 
 namespace Replication;

@@ -1,9 +1,6 @@
 using System.Globalization;
 using System.Text.Json.Serialization;
 using Replication.Primitives;
-using Replication.Raft;
-using Replication.Raft.Members;
-using Replication.Raft.Quorums;
 
 namespace Replication;
 

@@ -1,8 +1,6 @@
 using System.Buffers;
 using System.Runtime.ExceptionServices;
-using Replication.Access;
 using Replication.Backup.Format;
-using Replication.Errors;
 using Replication.Kv.History;
 using Replication.Kv.Machine;
 using Replication.Kv.Shell;

@@ -1,7 +1,5 @@
 using System.Collections.Concurrent;
 using Replication.Backup.Format;
-using Replication.Errors;
-using Replication.Primitives;
 
 namespace Replication.Backup.Creating;
 

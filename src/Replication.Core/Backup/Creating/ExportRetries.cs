@@ -1,5 +1,4 @@
 using Replication.Backup.Format;
-using Replication.Errors;
 
 namespace Replication.Backup.Creating;
 

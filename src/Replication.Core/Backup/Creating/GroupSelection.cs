@@ -1,6 +1,4 @@
-using Replication.Access;
 using Replication.Backup.Format;
-using Replication.Errors;
 using Replication.Primitives;
 
 namespace Replication.Backup.Creating;

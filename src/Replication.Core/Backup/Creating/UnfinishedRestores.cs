@@ -1,5 +1,4 @@
 using Replication.Backup.Format;
-using Replication.Errors;
 using Replication.Primitives;
 
 namespace Replication.Backup.Creating;

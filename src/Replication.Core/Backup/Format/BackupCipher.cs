@@ -1,7 +1,6 @@
 using System.Security.Cryptography;
 using System.Text;
 using Replication.Encryption;
-using Replication.Errors;
 using Replication.Hosting;
 
 namespace Replication.Backup.Format;

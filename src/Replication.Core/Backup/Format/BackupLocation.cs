@@ -4,10 +4,7 @@ using System.Security.Cryptography;
 using System.Text;
 using System.Text.Json;
 using System.Text.RegularExpressions;
-using Replication.Encryption;
-using Replication.Errors;
 using Replication.Hosting;
-using Replication.Kv.History;
 
 namespace Replication.Backup.Format;
 

@@ -3,7 +3,6 @@ using System.Text.Json.Serialization;
 using Replication.Geo;
 using Replication.Geo.State;
 using Replication.Kv.History;
-using Replication.Primitives;
 
 namespace Replication.Backup.Format;
 

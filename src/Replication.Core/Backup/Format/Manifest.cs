@@ -1,5 +1,4 @@
 using System.Text.Json.Serialization;
-using Replication.Kv;
 using Replication.Primitives;
 
 namespace Replication.Backup.Format;

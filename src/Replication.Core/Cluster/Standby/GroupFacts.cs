@@ -1,7 +1,6 @@
 using System.Text.Json.Serialization;
 using Replication.Geo;
 using Replication.Geo.State;
-using Replication.Primitives;
 
 namespace Replication.Cluster.Standby;
 

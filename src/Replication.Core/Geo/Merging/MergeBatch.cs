@@ -1,8 +1,4 @@
-using System.Buffers;
 using System.Text.Json.Serialization;
-using MessagePack;
-using Replication.Codecs;
-using Replication.Kv.Machine;
 
 namespace Replication.Geo.Merging;
 

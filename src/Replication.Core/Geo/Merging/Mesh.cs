@@ -1,6 +1,5 @@
 using System.Text;
 using System.Text.Json.Serialization;
-using Replication.Kv;
 
 namespace Replication.Geo.Merging;
 

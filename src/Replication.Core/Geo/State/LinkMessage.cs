@@ -1,7 +1,5 @@
 using System.Text.Json.Serialization;
 using Replication.Geo.Merging;
-using Replication.Kv;
-using Replication.Primitives;
 
 namespace Replication.Geo.State;
 

@@ -2,7 +2,6 @@ using System.Buffers;
 using MessagePack;
 using Replication.Codecs;
 using Replication.Kv.Leases;
-using Replication.Primitives;
 
 namespace Replication.Geo.State;
 

@@ -1,5 +1,3 @@
-using Replication.Primitives;
-
 namespace Replication.Kv.History;
 
 /// <summary>The history holds of paged scans, which a tag in their ids marks.</summary>

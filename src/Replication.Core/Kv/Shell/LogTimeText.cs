@@ -1,5 +1,4 @@
 using System.Globalization;
-using Replication.Primitives;
 
 namespace Replication.Kv.Shell;
 

@@ -1,6 +1,3 @@
-using Replication.Primitives;
-using Replication.Sessions;
-
 namespace Replication.Log.Producing;
 
 /// <summary>The call that a producer makes next for its current batch.</summary>

@@ -1,5 +1,4 @@
 using Replication.Invoking;
-using Replication.Kv;
 using Replication.Patterns.Coordination;
 
 namespace Replication.Patterns.Collections;

@@ -1,6 +1,3 @@
-using Replication.Kv;
-using Replication.Log;
-
 namespace Replication.Patterns.Collections;
 
 /// <summary>The events of one partition that its relay passes over for now: those that cannot be published or wait

@@ -1,4 +1,3 @@
-using Replication.Kv;
 using Replication.Kv.Leases;
 
 namespace Replication.Patterns.Collections;

@@ -1,5 +1,4 @@
 using System.Text.Json;
-using Replication.Kv;
 using Replication.Values;
 
 namespace Replication.Patterns.Collections;

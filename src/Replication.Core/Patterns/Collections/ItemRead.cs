@@ -1,5 +1,3 @@
-using Replication.Kv;
-
 namespace Replication.Patterns.Collections;
 
 /// <summary>How a read was served. For several partitions, it is the weakest of them.</summary>

@@ -1,6 +1,4 @@
 using System.Diagnostics;
-using Replication.Access;
-using Replication.Kv;
 
 namespace Replication.Patterns.Collections;
 

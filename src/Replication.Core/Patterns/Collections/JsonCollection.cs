@@ -2,7 +2,6 @@ using System.Diagnostics.CodeAnalysis;
 using System.Text.Json;
 using System.Text.Json.Serialization.Metadata;
 using Microsoft.Extensions.Logging;
-using Replication.Kv;
 using Replication.Patterns.Collections;
 using static Replication.ValueFormats;
 

@@ -1,6 +1,3 @@
-using Replication.Kv;
-using Replication.Log;
-
 namespace Replication.Patterns.Collections;
 
 /// <summary>The rows of one partition that its relay still has to send: those that are neither held nor covered by a

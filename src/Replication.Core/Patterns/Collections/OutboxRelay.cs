@@ -1,10 +1,7 @@
 using System.Text;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
-using Replication.Kv;
 using Replication.Log;
-using Replication.Primitives;
-using Replication.Sessions;
 
 namespace Replication.Patterns.Collections;
 

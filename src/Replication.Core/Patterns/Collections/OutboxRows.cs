@@ -5,8 +5,6 @@ using System.Runtime.InteropServices;
 using System.Text;
 using System.Text.Json;
 using Replication.Codecs;
-using Replication.Errors;
-using Replication.Kv;
 using Replication.Kv.Transactions;
 using Replication.Log;
 using Replication.Log.Producing;

@@ -1,6 +1,4 @@
 using Microsoft.Extensions.Logging;
-using Replication.Kv;
-using Replication.Log;
 
 namespace Replication.Patterns.Collections;
 

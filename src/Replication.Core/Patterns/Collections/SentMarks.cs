@@ -1,7 +1,4 @@
 using System.Text;
-using Replication.Kv;
-using Replication.Log;
-using Replication.Primitives;
 
 namespace Replication.Patterns.Collections;
 

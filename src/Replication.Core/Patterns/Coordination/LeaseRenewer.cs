@@ -1,6 +1,4 @@
 using System.Runtime.CompilerServices;
-using Replication.Errors;
-using Replication.Kv;
 
 namespace Replication.Patterns.Coordination;
 

@@ -1,5 +1,3 @@
-using Replication.Errors;
-
 namespace Replication;
 
 /// <summary>A guarded write or transaction found that its lock is no longer held. Nothing was written, and the same

@@ -1,7 +1,5 @@
 using System.Runtime.CompilerServices;
 using System.Text;
-using Replication.Errors;
-using Replication.Kv;
 using Replication.Kv.Transactions;
 
 namespace Replication.Patterns.Coordination;

@@ -1,7 +1,4 @@
 using System.Diagnostics;
-using Replication.Errors;
-using Replication.Kv;
-using Replication.Primitives;
 
 namespace Replication.Patterns.Coordination;
 

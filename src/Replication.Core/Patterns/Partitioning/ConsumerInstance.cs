@@ -1,7 +1,4 @@
 using Replication.Diagnostics;
-using Replication.Errors;
-using Replication.Kv;
-using Replication.Log;
 using Replication.Log.Consuming;
 using Replication.Log.Producing.Shell;
 

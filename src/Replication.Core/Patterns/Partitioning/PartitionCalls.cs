@@ -1,6 +1,5 @@
 using System.Runtime.CompilerServices;
 using System.Threading.Channels;
-using Replication.Errors;
 using Replication.Primitives;
 
 namespace Replication.Patterns.Partitioning;

@@ -1,10 +1,7 @@
 using System.Runtime.CompilerServices;
 using System.Threading.Channels;
-using Replication.Errors;
 using Replication.Invoking;
-using Replication.Kv;
 using Replication.Kv.History;
-using Replication.Log;
 
 namespace Replication.Patterns.Partitioning;
 

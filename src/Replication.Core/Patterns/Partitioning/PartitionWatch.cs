@@ -1,8 +1,6 @@
 using System.Runtime.CompilerServices;
 using System.Threading.Channels;
-using Replication.Errors;
 using Replication.Invoking;
-using Replication.Kv;
 
 namespace Replication.Patterns.Partitioning;
 

@@ -1,4 +1,3 @@
-using Replication.Log;
 using Replication.Patterns.Partitioning;
 
 namespace Replication;

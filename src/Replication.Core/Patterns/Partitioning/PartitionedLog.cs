@@ -1,8 +1,4 @@
-using Replication.Errors;
-using Replication.Kv;
-using Replication.Log;
 using Replication.Patterns.Partitioning;
-using Replication.Primitives;
 
 namespace Replication;
 

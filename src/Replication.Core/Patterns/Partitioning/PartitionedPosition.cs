@@ -7,8 +7,6 @@ using System.IO.Hashing;
 using System.Text.Json.Serialization;
 using MessagePack;
 using Replication.Codecs;
-using Replication.Kv;
-using Replication.Log;
 using Replication.Primitives;
 
 namespace Replication;

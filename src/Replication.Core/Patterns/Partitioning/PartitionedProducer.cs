@@ -1,5 +1,3 @@
-using Replication.Log;
-
 namespace Replication;
 
 /// <summary>Appends to a partitioned log through one <see cref="LogProducer"/> per partition. Thread-safe.</summary>

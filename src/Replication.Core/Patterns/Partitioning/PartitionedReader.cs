@@ -1,5 +1,3 @@
-using Replication.Kv;
-
 namespace Replication.Patterns.Partitioning;
 
 /// <summary>Reads single pages across partitions, in key order. Thread-safe.</summary>

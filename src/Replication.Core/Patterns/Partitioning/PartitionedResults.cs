@@ -1,6 +1,3 @@
-using Replication.Kv;
-using Replication.Log;
-
 namespace Replication;
 
 /// <summary>Consecutive whole revisions of one partition. Batches of different partitions have no order.</summary>

@@ -1,8 +1,6 @@
 using System.Runtime.CompilerServices;
-using Replication.Errors;
 using Replication.Kv;
 using Replication.Patterns.Partitioning;
-using Replication.Primitives;
 
 namespace Replication;
 

@@ -1,6 +1,5 @@
 using System.Diagnostics.CodeAnalysis;
 using System.Text.Json.Serialization.Metadata;
-using Replication.Kv;
 using Replication.Patterns.Partitioning;
 using static Replication.ValueFormats;
 

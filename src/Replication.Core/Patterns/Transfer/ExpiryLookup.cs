@@ -1,7 +1,5 @@
 using System.Collections.Concurrent;
 using System.Runtime.InteropServices;
-using Replication.Errors;
-using Replication.Kv;
 
 namespace Replication.Patterns.Transfer;
 

@@ -1,7 +1,4 @@
 using System.Runtime.CompilerServices;
-using Replication.Errors;
-using Replication.Kv;
-using Replication.Log;
 using Replication.Patterns.Partitioning;
 
 namespace Replication.Patterns.Transfer;

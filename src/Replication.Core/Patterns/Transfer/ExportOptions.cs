@@ -1,5 +1,3 @@
-using Replication.Kv;
-
 namespace Replication;
 
 /// <summary>The options of an export.</summary>

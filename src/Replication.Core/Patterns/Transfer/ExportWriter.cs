@@ -2,7 +2,6 @@ using System.Buffers;
 using System.Text.Encodings.Web;
 using System.Text.Json;
 using System.Text.Unicode;
-using Replication.Kv;
 using Replication.Log;
 
 namespace Replication.Patterns.Transfer;

@@ -1,5 +1,4 @@
 using System.Buffers;
-using Replication.Errors;
 using Replication.Kv.Machine;
 
 namespace Replication.Patterns.Transfer;

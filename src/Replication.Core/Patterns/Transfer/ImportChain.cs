@@ -1,11 +1,7 @@
 using System.Diagnostics;
 using System.Runtime.CompilerServices;
-using Replication.Errors;
-using Replication.Log;
 using Replication.Log.Producing;
 using Replication.Log.Producing.Shell;
-using Replication.Primitives;
-using Replication.Sessions;
 
 namespace Replication.Patterns.Transfer;
 

@@ -1,7 +1,5 @@
 using System.Text.Json;
 using System.Text.Unicode;
-using Replication.Access;
-using Replication.Kv;
 using Replication.Patterns.Collections;
 
 namespace Replication.Patterns.Transfer;

@@ -1,10 +1,7 @@
 using System.IO.Hashing;
 using System.Text;
-using Replication.Errors;
-using Replication.Kv;
 using Replication.Log;
 using Replication.Log.Producing.Shell;
-using Replication.Primitives;
 
 namespace Replication.Patterns.Transfer;
 

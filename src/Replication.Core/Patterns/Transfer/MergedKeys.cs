@@ -1,7 +1,4 @@
 using System.Globalization;
-using Replication.Access;
-using Replication.Errors;
-using Replication.Kv;
 
 namespace Replication.Patterns.Transfer;
 

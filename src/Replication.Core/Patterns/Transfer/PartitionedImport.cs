@@ -1,7 +1,6 @@
 using System.Text;
 using System.Text.Unicode;
 using Replication.Kv;
-using Replication.Log;
 using Replication.Patterns.Partitioning;
 
 namespace Replication.Patterns.Transfer;

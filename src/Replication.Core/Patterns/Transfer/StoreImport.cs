@@ -1,9 +1,4 @@
-using Replication.Access;
-using Replication.Errors;
-using Replication.Kv;
 using Replication.Kv.Machine;
-using Replication.Primitives;
-using Replication.Sessions;
 
 namespace Replication.Patterns.Transfer;
 

@@ -1,5 +1,3 @@
-using Replication.Errors;
-using Replication.Kv;
 using Replication.Patterns.Transfer;
 
 namespace Replication;

@@ -1,5 +1,4 @@
 using System.Runtime.InteropServices;
-using Replication.Errors;
 
 namespace Replication.Storage.Files;
 

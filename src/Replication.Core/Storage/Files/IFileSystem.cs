@@ -1,5 +1,3 @@
-using Replication.Errors;
-
 namespace Replication.Hosting;
 
 /// <summary>The file operations that a node needs. Paths are relative to the root, with '/' as the separator.</summary>

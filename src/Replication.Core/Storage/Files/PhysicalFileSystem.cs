@@ -1,5 +1,4 @@
 using Microsoft.Win32.SafeHandles;
-using Replication.Errors;
 using Replication.Storage.Files;
 using Replication.Storage.Files.Shell;
 

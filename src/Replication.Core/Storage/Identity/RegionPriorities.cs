@@ -1,5 +1,4 @@
 using Replication.Raft;
-using Replication.Raft.Members;
 
 namespace Replication.Hosting;
 

@@ -3,7 +3,6 @@ using Grpc.Core;
 using Replication.Backup;
 using Replication.Backup.Creating;
 using Replication.Backup.Format;
-using Replication.Errors;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Authorization;
 using Replication.Grpc.Security;

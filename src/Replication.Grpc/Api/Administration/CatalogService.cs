@@ -1,14 +1,10 @@
 using Grpc.Core;
-using Replication.Cluster.Placement.Shell;
 using Replication.Cluster.Record.Shell;
-using Replication.Errors;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Authorization;
 using Replication.Grpc.Serving;
 using Replication.Hosting;
 using Replication.Raft.Primitives;
-using Replication.Storage.Identity;
-using GroupKind = Replication.GroupKind;
 using Members = Replication.Raft.Membership;
 
 namespace Replication.Grpc.Api;

@@ -1,12 +1,10 @@
 using Grpc.Core;
 using Replication.Cluster.Nodes.Shell;
-using Replication.Errors;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Authorization;
 using Replication.Grpc.Serving;
 using Replication.Hosting;
 using Replication.Raft.Primitives;
-using Replication.Storage.Identity;
 using Members = Replication.Raft.Membership;
 
 namespace Replication.Grpc.Api;

@@ -5,7 +5,6 @@ using Replication.Geo.State;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Security;
 using Replication.Grpc.Serving;
-using Replication.Kv;
 using Replication.Kv.EtcdMode.Shell;
 using Replication.Kv.Importing;
 

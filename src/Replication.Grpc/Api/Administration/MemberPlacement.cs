@@ -10,11 +10,8 @@ using Replication.Grpc.Authorization;
 using Replication.Grpc.Security;
 using Replication.Grpc.Wire;
 using Replication.Hosting;
-using Replication.Kv;
 using Replication.Raft;
-using Replication.Raft.Members;
 using Replication.Raft.Primitives;
-using Replication.Storage.Identity;
 
 namespace Replication.Grpc.Api;
 

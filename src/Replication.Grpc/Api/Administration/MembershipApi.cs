@@ -4,7 +4,6 @@ using Replication.Grpc.Authorization;
 using Replication.Grpc.Serving;
 using Replication.Hosting;
 using Replication.Raft.Primitives;
-using Replication.Storage.Identity;
 using GroupStatus = Replication.Hosting.GroupStatus;
 using KeptName = Replication.Primitives.KeptName;
 

@@ -2,7 +2,6 @@ using Grpc.Core;
 using Replication.Backup;
 using Replication.Cluster.Recovery;
 using Replication.Cluster.Recovery.Shell;
-using Replication.Errors;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Serving;
 using Replication.Hosting;

@@ -1,6 +1,5 @@
 using Replication.Geo;
 using Replication.Grpc.Api.V1;
-using Replication.Primitives;
 
 namespace Replication.Grpc.Api;
 

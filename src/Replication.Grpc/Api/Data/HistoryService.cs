@@ -5,7 +5,6 @@ using Replication.Grpc.Api.V1;
 using Replication.Grpc.Authorization;
 using Replication.Grpc.Budgeting;
 using Replication.Grpc.Serving;
-using Replication.Kv;
 using Replication.Sessions;
 
 namespace Replication.Grpc.Api;

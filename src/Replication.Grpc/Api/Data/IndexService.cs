@@ -2,7 +2,6 @@ using Grpc.Core;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Calls;
 using Replication.Grpc.Serving;
-using Replication.Kv;
 using Replication.Sessions;
 
 namespace Replication.Grpc.Api;

@@ -1,10 +1,8 @@
 using System.Runtime.CompilerServices;
 using Grpc.Core;
-using Replication.Access;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Calls;
 using Replication.Kv;
-using Replication.Raft.Primitives;
 
 namespace Replication.Grpc.Api;
 

@@ -3,8 +3,6 @@ using Replication.Grpc.Api.V1;
 using Replication.Grpc.Authorization;
 using Replication.Grpc.Budgeting;
 using Replication.Grpc.Serving;
-using Replication.Kv;
-using Replication.Log;
 using WriteStamp = Replication.Sessions.WriteStamp;
 
 namespace Replication.Grpc.Api;

@@ -2,7 +2,6 @@ using Grpc.Core;
 using Replication.Groups.Resources;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Budgeting;
-using Replication.Log;
 
 namespace Replication.Grpc.Api;
 

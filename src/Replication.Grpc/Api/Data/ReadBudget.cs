@@ -1,5 +1,4 @@
 using Replication.Grpc.Calls;
-using Replication.Kv;
 
 namespace Replication.Grpc.Api;
 

@@ -6,7 +6,6 @@ using Replication.Grpc.Api.V1;
 using Replication.Grpc.Authorization;
 using Replication.Grpc.Serving;
 using Replication.Hosting;
-using Replication.Kv;
 using Replication.StateMachines;
 using ServedMachine = Replication.Hosting.ReplicatedStateMachine<Replication.IRemotelyAccessible>;
 

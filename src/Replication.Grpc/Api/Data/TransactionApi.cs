@@ -1,6 +1,5 @@
 using System.Runtime.CompilerServices;
 using Replication.Grpc.Api.V1;
-using Replication.Kv;
 using Excerpt = Replication.Primitives.Excerpt;
 
 namespace Replication.Grpc.Api;

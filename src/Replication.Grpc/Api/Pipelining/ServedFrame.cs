@@ -2,7 +2,6 @@ using System.Runtime.InteropServices;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Budgeting;
 using Replication.Grpc.Serving;
-using Replication.Kv;
 using Replication.Kv.Shell;
 
 namespace Replication.Grpc.Api;

@@ -3,7 +3,6 @@ using System.Runtime.CompilerServices;
 using System.Runtime.InteropServices;
 using Grpc.Core;
 using Microsoft.Extensions.Logging;
-using Replication.Access;
 using Replication.Diagnostics;
 using Replication.Groups.Resources;
 using Replication.Grpc.Api.V1;

@@ -1,6 +1,5 @@
 using Replication.Groups.Resources;
 using Replication.Grpc.Budgeting;
-using Replication.Kv;
 
 namespace Replication.Grpc.Api;
 

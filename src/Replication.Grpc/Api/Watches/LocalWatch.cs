@@ -2,7 +2,6 @@ using Replication.Access;
 using Replication.Access.Filtering;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Authorization;
-using Replication.Kv;
 using Replication.Kv.Watching;
 
 namespace Replication.Grpc.Api;

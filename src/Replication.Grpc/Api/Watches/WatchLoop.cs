@@ -2,7 +2,6 @@ using System.Collections.Concurrent;
 using System.Threading.Channels;
 using Replication.Access;
 using Replication.Groups.Shell;
-using Replication.Kv;
 using Replication.Kv.History;
 using Replication.Kv.Watching;
 

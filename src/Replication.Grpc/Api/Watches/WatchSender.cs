@@ -5,7 +5,6 @@ using Replication.Groups.Resources;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Budgeting;
 using Replication.Grpc.Wire;
-using Replication.Kv;
 using Replication.Kv.Shell;
 using Replication.Kv.Watching;
 

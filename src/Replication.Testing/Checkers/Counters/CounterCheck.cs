@@ -1,5 +1,3 @@
-using Replication.Testing.Histories;
-
 namespace Replication.Testing.Checkers;
 
 /// <summary>Checks that increments are executed exactly once.</summary>

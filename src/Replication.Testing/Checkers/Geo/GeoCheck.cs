@@ -1,5 +1,4 @@
 using Replication.Testing.Checkers.Geo;
-using Replication.Testing.Histories;
 
 namespace Replication.Testing.Checkers;
 

@@ -1,8 +1,5 @@
 using System.Text;
 using Replication.Geo;
-using Replication.Kv;
-using Replication.Testing.Checkers.Stores;
-using Replication.Testing.Histories;
 
 namespace Replication.Testing.Checkers;
 

@@ -1,7 +1,6 @@
 using System.Diagnostics;
 using System.Globalization;
 using System.Text;
-using Replication.Testing.Histories;
 
 namespace Replication.Testing.Checkers.Linearizability;
 

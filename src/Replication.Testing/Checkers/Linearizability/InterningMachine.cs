@@ -1,5 +1,3 @@
-using Replication.Testing.Histories;
-
 namespace Replication.Testing.Checkers.Linearizability;
 
 /// <summary>Numbers the states and operations of any model and asks it for each transition once.</summary>

@@ -1,6 +1,5 @@
 using Replication.Testing.Checkers.Linearizability;
 using Replication.Testing.Checkers.Linearizability.Models;
-using Replication.Testing.Histories;
 
 namespace Replication.Testing.Checkers;
 

@@ -1,5 +1,3 @@
-using Replication.Testing.Histories;
-
 namespace Replication.Testing.Checkers;
 
 /// <summary>The initial value and the search limits of a linearizability check.</summary>

@@ -1,5 +1,4 @@
 using Replication.Testing.Checkers.Linearizability;
-using Replication.Testing.Histories;
 
 namespace Replication.Testing.Checkers;
 

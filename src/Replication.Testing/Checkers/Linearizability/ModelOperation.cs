@@ -1,5 +1,3 @@
-using Replication.Testing.Histories;
-
 namespace Replication.Testing.Checkers;
 
 /// <summary>The part of an operation that a model sees. Equal operations are interchangeable.</summary>

@@ -1,5 +1,3 @@
-using Replication.Testing.Histories;
-
 namespace Replication.Testing.Checkers.Linearizability;
 
 /// <summary>The operations of one object, with what a search needs to know of their order in time.</summary>

@@ -1,5 +1,3 @@
-using Replication.Testing.Histories;
-
 namespace Replication.Testing.Checkers.Linearizability;
 
 /// <summary>The operations of a history by the object that they concern, without those that had no effect.</summary>

@@ -1,5 +1,3 @@
-using Replication.Testing.Histories;
-
 namespace Replication.Testing.Checkers.Linearizability;
 
 /// <summary>Looks for few operations that already have no linearization.</summary>

@@ -1,5 +1,3 @@
-using Replication.Testing.Histories;
-
 namespace Replication.Testing.Checkers.Linearizability;
 
 /// <summary>Checks registers whose writes all write other values, in O(n log n).</summary>

@@ -1,5 +1,3 @@
-using Replication.Testing.Histories;
-
 namespace Replication.Testing.Checkers.Logs;
 
 /// <summary>Checks one log.</summary>

@@ -1,5 +1,3 @@
-using Replication.Testing.Histories;
-
 namespace Replication.Testing.Checkers.Replicas;
 
 /// <summary>Checks that replicas agree.</summary>

@@ -1,5 +1,3 @@
-using Replication.Testing.Histories;
-
 namespace Replication.Testing.Checkers.Sessions;
 
 /// <summary>The invocations and completions of a history in the order in which they were observed.</summary>

@@ -1,5 +1,4 @@
 using System.Collections.Immutable;
-using Replication.Testing.Histories;
 
 namespace Replication.Testing.Checkers.Sessions;
 

@@ -1,5 +1,3 @@
-using Replication.Testing.Histories;
-
 namespace Replication.Testing.Checkers.Sessions;
 
 /// <summary>The versions of each key of a register history in their order, and who wrote them.</summary>

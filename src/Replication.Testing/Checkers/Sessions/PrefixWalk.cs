@@ -1,5 +1,3 @@
-using Replication.Testing.Histories;
-
 namespace Replication.Testing.Checkers.Sessions;
 
 /// <summary>Checks that each read saw all its keys as they were after some prefix of the log.</summary>

@@ -1,5 +1,4 @@
 using Replication.Testing.Checkers.Sessions;
-using Replication.Testing.Histories;
 
 namespace Replication.Testing.Checkers;
 

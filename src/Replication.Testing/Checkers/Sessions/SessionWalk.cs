@@ -1,5 +1,3 @@
-using Replication.Testing.Histories;
-
 namespace Replication.Testing.Checkers.Sessions;
 
 /// <summary>Goes through a history event by event and holds each read and write against what its session may count

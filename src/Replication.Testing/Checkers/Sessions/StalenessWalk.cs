@@ -1,5 +1,4 @@
 using System.Globalization;
-using Replication.Testing.Histories;
 
 namespace Replication.Testing.Checkers.Sessions;
 

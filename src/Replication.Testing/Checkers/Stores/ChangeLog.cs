@@ -1,5 +1,3 @@
-using Replication.Testing.Histories;
-
 namespace Replication.Testing.Checkers.Stores;
 
 /// <summary>The committed changes according to the "feed" operations, and the state at each revision.</summary>

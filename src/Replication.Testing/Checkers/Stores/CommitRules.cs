@@ -1,4 +1,3 @@
-using Replication.Testing.Histories;
 using static Replication.Testing.Checkers.Stores.StoreOperations;
 
 namespace Replication.Testing.Checkers.Stores;

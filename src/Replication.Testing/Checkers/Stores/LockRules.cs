@@ -1,5 +1,4 @@
 using Replication.Testing.Checkers.Sessions;
-using Replication.Testing.Histories;
 using static Replication.Testing.Checkers.Stores.StoreOperations;
 
 namespace Replication.Testing.Checkers.Stores;

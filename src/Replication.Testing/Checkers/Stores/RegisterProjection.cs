@@ -1,6 +1,4 @@
-using Replication.Kv;
 using Replication.Testing.Checkers.Sessions;
-using Replication.Testing.Histories;
 
 namespace Replication.Testing.Checkers.Stores;
 

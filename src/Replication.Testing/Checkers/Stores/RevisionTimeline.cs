@@ -1,5 +1,3 @@
-using Replication.Testing.Histories;
-
 namespace Replication.Testing.Checkers.Stores;
 
 /// <summary>When each revision was first reported by a set of successful operations.</summary>

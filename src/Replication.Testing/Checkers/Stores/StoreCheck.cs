@@ -1,7 +1,4 @@
-using Replication.Kv;
-using Replication.Testing.Checkers.Linearizability;
 using Replication.Testing.Checkers.Stores;
-using Replication.Testing.Histories;
 
 namespace Replication.Testing.Checkers;
 

@@ -1,5 +1,3 @@
-using Replication.Testing.Histories;
-
 namespace Replication.Testing.Checkers.Stores;
 
 /// <summary>Selects and parses the operations of a store's history. Malformed ones throw

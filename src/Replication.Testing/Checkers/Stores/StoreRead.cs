@@ -1,6 +1,3 @@
-using Replication.Kv;
-using Replication.Testing.Histories;
-
 namespace Replication.Testing.Checkers.Stores;
 
 /// <summary>The fields of a successful read. Durations are in nanoseconds.</summary>

@@ -1,7 +1,5 @@
 using System.Security.Cryptography;
 using System.Text;
-using Replication.Kv;
-using Replication.Testing.Histories;
 
 namespace Replication.Testing.Checkers;
 

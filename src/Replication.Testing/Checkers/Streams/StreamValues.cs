@@ -1,7 +1,5 @@
 using System.Buffers.Binary;
 using System.Globalization;
-using Replication.Log;
-using Replication.Testing.Histories;
 
 namespace Replication.Testing.Checkers.Streams;
 

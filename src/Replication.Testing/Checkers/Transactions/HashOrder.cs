@@ -1,5 +1,4 @@
 using System.Numerics;
-using Replication.Testing.Histories;
 
 namespace Replication.Testing.Checkers.Transactions;
 

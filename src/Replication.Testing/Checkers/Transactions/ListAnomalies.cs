@@ -1,5 +1,3 @@
-using Replication.Testing.Histories;
-
 namespace Replication.Testing.Checkers.Transactions;
 
 /// <summary>The anomalies of list-append histories that need no cycle.</summary>

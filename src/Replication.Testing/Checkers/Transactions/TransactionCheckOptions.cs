@@ -1,5 +1,3 @@
-using Replication.Testing.Histories;
-
 namespace Replication.Testing.Checkers;
 
 /// <summary>How to check transactions.</summary>

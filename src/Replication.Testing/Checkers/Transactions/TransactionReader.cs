@@ -1,5 +1,4 @@
 using System.Runtime.InteropServices;
-using Replication.Testing.Histories;
 
 namespace Replication.Testing.Checkers.Transactions;
 

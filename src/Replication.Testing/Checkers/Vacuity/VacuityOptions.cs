@@ -1,5 +1,3 @@
-using Replication.Testing.Histories;
-
 namespace Replication.Testing.Checkers;
 
 /// <summary>The thresholds of <see cref="VacuityChecker"/>.</summary>

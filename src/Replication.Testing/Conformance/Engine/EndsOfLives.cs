@@ -1,6 +1,3 @@
-using Replication.Errors;
-using Replication.Raft.Primitives;
-using Replication.Testing.Disks;
 using Replication.Testing.Simulation;
 
 namespace Replication.Testing.Conformance.Engine;

@@ -1,8 +1,4 @@
-using Replication.Errors;
 using Replication.Hosting;
-using Replication.Raft.Primitives;
-using Replication.Storage.Engine;
-using Replication.Storage.Files;
 using Replication.Testing.Simulation;
 
 namespace Replication.Testing.Conformance.Engine;

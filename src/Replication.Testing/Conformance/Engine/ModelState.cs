@@ -1,9 +1,6 @@
 using System.Collections.Immutable;
 using System.Text;
 using Replication.Hosting;
-using Replication.Primitives;
-using Replication.Raft.Primitives;
-using Replication.Storage.Engine;
 
 namespace Replication.Testing.Conformance.Engine;
 

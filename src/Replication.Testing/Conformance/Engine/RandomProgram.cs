@@ -1,6 +1,5 @@
 using Replication.Hosting;
 using Replication.StateMachines;
-using Replication.Storage.Engine;
 
 namespace Replication.Testing.Conformance.Engine;
 

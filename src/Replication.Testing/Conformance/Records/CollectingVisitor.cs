@@ -1,5 +1,4 @@
 using Replication.Hosting;
-using Replication.Storage.Records;
 
 namespace Replication.Testing.Conformance.Records;
 

@@ -1,9 +1,6 @@
-using Replication.Errors;
 using Replication.Hosting;
-using Replication.Storage.Files;
 using Replication.Storage.Records;
 using Replication.Testing.Conformance.Records;
-using Replication.Testing.Disks;
 using Replication.Testing.Simulation;
 
 namespace Replication.Testing.Conformance;

@@ -1,13 +1,8 @@
 using System.Buffers;
 using System.Buffers.Binary;
-using Replication.Errors;
 using Replication.Hosting;
-using Replication.Primitives;
-using Replication.Raft.Primitives;
 using Replication.StateMachines;
-using Replication.Storage.Files;
 using Replication.Testing.Conformance.Snapshots;
-using Replication.Testing.Disks;
 using Replication.Testing.Simulation;
 
 namespace Replication.Testing.Conformance;

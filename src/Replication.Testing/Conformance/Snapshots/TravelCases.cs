@@ -1,8 +1,5 @@
-using Replication.Errors;
 using Replication.Hosting;
-using Replication.Raft.Primitives;
 using Replication.StateMachines;
-using Replication.Storage.Files;
 using Replication.Testing.Simulation;
 using static Replication.Testing.Conformance.SnapshotStoreSuite;
 

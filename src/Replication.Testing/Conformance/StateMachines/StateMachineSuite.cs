@@ -1,5 +1,3 @@
-using Replication.Primitives;
-using Replication.Raft.Primitives;
 using Replication.StateMachines;
 using Replication.Testing.Conformance.StateMachines;
 using Replication.Testing.Simulation;

@@ -1,5 +1,3 @@
-using Replication.Kv;
-using Replication.Log;
 using static Replication.Testing.Conformance.Stores.StoreSteps;
 
 namespace Replication.Testing.Conformance.Stores;

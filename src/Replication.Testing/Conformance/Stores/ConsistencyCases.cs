@@ -1,5 +1,3 @@
-using Replication.Kv;
-using Replication.Primitives;
 using static Replication.TxnOperation;
 using static Replication.Testing.Conformance.Stores.StoreSteps;
 

@@ -1,9 +1,3 @@
-using Replication.Errors;
-using Replication.Kv;
-using Replication.Log;
-using Replication.Primitives;
-using Replication.Sessions;
-
 namespace Replication.Testing.Conformance.Stores;
 
 /// <summary>The cases of <see cref="ReplicatedLogSuite"/> for batches, seeking, retention and consumers.</summary>

@@ -1,6 +1,5 @@
 using System.Text;
 using Replication.Federation;
-using Replication.Kv;
 
 namespace Replication.Testing.Conformance;
 

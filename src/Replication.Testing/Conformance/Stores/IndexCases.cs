@@ -1,4 +1,3 @@
-using Replication.Kv;
 using static Replication.TxnOperation;
 using static Replication.Testing.Conformance.Stores.StoreSteps;
 

@@ -1,6 +1,3 @@
-using Replication.Kv;
-using Replication.Primitives;
-using Replication.Sessions;
 using Replication.Testing.Conformance.Stores;
 
 namespace Replication.Testing.Conformance;

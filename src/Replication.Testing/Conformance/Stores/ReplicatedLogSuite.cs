@@ -1,8 +1,3 @@
-using Replication.Errors;
-using Replication.Kv;
-using Replication.Log;
-using Replication.Primitives;
-using Replication.Sessions;
 using Replication.Testing.Conformance.Stores;
 
 namespace Replication.Testing.Conformance;

@@ -3,8 +3,6 @@ using System.Diagnostics;
 using Replication.Hosting;
 using Replication.Raft;
 using Replication.Raft.Primitives;
-using Replication.Storage.Identity;
-using Replication.Transport;
 
 namespace Replication.Testing.Conformance.Transport;
 

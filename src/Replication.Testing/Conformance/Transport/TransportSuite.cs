@@ -4,7 +4,6 @@ using Replication.Primitives;
 using Replication.Raft;
 using Replication.Raft.Primitives;
 using Replication.Testing.Conformance.Transport;
-using Replication.Transport;
 
 namespace Replication.Testing.Conformance;
 

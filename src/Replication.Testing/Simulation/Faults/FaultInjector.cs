@@ -1,4 +1,3 @@
-using Replication.Errors;
 using Replication.Raft.Primitives;
 using Replication.Testing.Simulation.Events;
 using Replication.Testing.Simulation.Nodes;

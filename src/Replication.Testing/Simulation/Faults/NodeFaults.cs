@@ -1,4 +1,3 @@
-using Replication.Testing.Disks;
 using Replication.Testing.Simulation.Nodes;
 using Replication.Testing.Simulation.Probes;
 

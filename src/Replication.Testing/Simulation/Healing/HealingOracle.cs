@@ -1,6 +1,5 @@
 using Replication.Hosting;
 using Replication.Raft;
-using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.Testing.Simulation.Faults;
 using Replication.Testing.Simulation.Nodes;

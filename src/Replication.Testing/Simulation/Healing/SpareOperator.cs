@@ -1,8 +1,5 @@
 using Replication.Groups.Proposals;
-using Replication.Primitives;
 using Replication.Raft;
-using Replication.Raft.Members;
-using Replication.Raft.Primitives;
 using Replication.Testing.Simulation.Nodes;
 
 namespace Replication.Testing.Simulation.Healing;

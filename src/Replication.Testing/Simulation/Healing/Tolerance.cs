@@ -1,7 +1,5 @@
 using System.Numerics;
 using Replication.Raft;
-using Replication.Raft.Members;
-using Replication.Raft.Quorums;
 using Replication.Testing.Simulation.Invariants;
 
 namespace Replication.Testing.Simulation.Healing;

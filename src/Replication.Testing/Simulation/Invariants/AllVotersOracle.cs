@@ -1,5 +1,4 @@
 using Replication.Raft;
-using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.Testing.Simulation.Probes;
 

@@ -1,7 +1,4 @@
 using Replication.Log.Machine;
-using Replication.Primitives;
-using Replication.Raft.Primitives;
-using Replication.Sessions;
 using Replication.StateMachines;
 using Replication.Testing.Simulation.Probes;
 

@@ -2,12 +2,10 @@ using Replication.Groups;
 using Replication.Hosting;
 using Replication.Primitives;
 using Replication.Raft;
-using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.Storage.Wal;
 using Replication.Testing.Simulation.Nodes;
 using Replication.Testing.Simulation.Probes;
-using Replication.Transport;
 
 namespace Replication.Testing.Simulation.Invariants;
 

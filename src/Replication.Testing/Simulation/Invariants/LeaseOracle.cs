@@ -1,5 +1,4 @@
 using Replication.Groups;
-using Replication.Raft.Primitives;
 using Replication.Testing.Simulation.Nodes;
 
 namespace Replication.Testing.Simulation.Invariants;

@@ -1,6 +1,5 @@
 using Replication.Primitives;
 using Replication.Raft;
-using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 
 namespace Replication.Testing.Simulation.Invariants;

@@ -1,6 +1,5 @@
 using MessagePack;
 using Replication.Codecs;
-using Replication.Kv;
 using Replication.Kv.Machine;
 using Replication.StateMachines;
 

@@ -3,7 +3,6 @@ using Replication.Kv.Leases;
 using Replication.Kv.Machine;
 using Replication.Log.Links;
 using Replication.Log.Machine;
-using Replication.Raft.Primitives;
 using Replication.Sessions;
 using Replication.StateMachines;
 using Replication.Storage.Engine;

@@ -1,7 +1,3 @@
-using Replication.Primitives;
-using Replication.Raft.Primitives;
-using Replication.Sessions;
-
 namespace Replication.Testing.Simulation.Invariants;
 
 /// <summary>Checks that a proposal becomes one entry at most, and none if its caller was told that it was refused:

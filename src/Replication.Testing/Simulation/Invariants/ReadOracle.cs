@@ -1,5 +1,3 @@
-using Replication.Raft.Primitives;
-
 namespace Replication.Testing.Simulation.Invariants;
 
 /// <summary>Checks what every answer to a linearizable read stands on: the state holds all that was committed when the

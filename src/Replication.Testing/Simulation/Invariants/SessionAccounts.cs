@@ -1,7 +1,5 @@
 using System.Buffers;
 using Replication.Codecs;
-using Replication.Primitives;
-using Replication.Raft.Primitives;
 using Replication.Sessions;
 
 namespace Replication.Testing.Simulation.Invariants;

@@ -1,6 +1,4 @@
 using Replication.Kv.Machine;
-using Replication.Primitives;
-using Replication.Raft.Primitives;
 using Replication.Sessions;
 using Replication.StateMachines;
 using Replication.Testing.Simulation.Probes;

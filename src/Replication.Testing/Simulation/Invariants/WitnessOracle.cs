@@ -1,10 +1,7 @@
 using Replication.Hosting;
 using Replication.Raft;
-using Replication.Raft.Members;
 using Replication.Raft.Primitives;
-using Replication.Raft.Quorums;
 using Replication.Testing.Simulation.Probes;
-using Replication.Transport;
 
 namespace Replication.Testing.Simulation.Invariants;
 

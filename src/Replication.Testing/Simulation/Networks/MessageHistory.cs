@@ -1,6 +1,5 @@
 using Replication.Hosting;
 using Replication.Testing.Simulation.Randomness;
-using Replication.Transport;
 
 namespace Replication.Testing.Simulation.Networks;
 

@@ -3,7 +3,6 @@ using Replication.Raft.Primitives;
 using Replication.Testing.Simulation.Events;
 using Replication.Testing.Simulation.Faults;
 using Replication.Testing.Simulation.Randomness;
-using Replication.Transport;
 
 namespace Replication.Testing.Simulation.Networks;
 

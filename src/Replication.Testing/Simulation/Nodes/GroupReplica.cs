@@ -1,13 +1,10 @@
 using Replication.Groups;
 using Replication.Hosting;
 using Replication.Raft;
-using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.StateMachines;
 using Replication.Storage.Engine;
-using Replication.Storage.Files;
 using Replication.Storage.Identity;
-using Replication.Storage.Records;
 using Replication.Storage.Wal;
 using Replication.Testing.Simulation.Invariants;
 using Replication.Testing.Simulation.Placing;

@@ -1,10 +1,8 @@
-using Replication.Errors;
 using Replication.Hosting;
 using Replication.Storage.Files;
 using Replication.Storage.Manifests;
 using Replication.Storage.Records;
 using Replication.Storage.Tables;
-using Replication.Testing.Disks;
 using Replication.Testing.Simulation.Randomness;
 
 namespace Replication.Testing.Simulation.Nodes;

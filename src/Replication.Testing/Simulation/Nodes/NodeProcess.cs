@@ -1,24 +1,19 @@
 using Microsoft.Extensions.Logging.Abstractions;
 using Replication.Diagnostics;
-using Replication.Errors;
 using Replication.Groups.Persistence;
 using Replication.Groups.Resources;
 using Replication.Groups.Scheduling;
 using Replication.Groups.Shell;
 using Replication.Hosting;
-using Replication.Primitives;
 using Replication.Raft.Primitives;
 using Replication.Storage.Caching;
-using Replication.Storage.Files;
 using Replication.Storage.Identity;
-using Replication.Storage.Records;
 using Replication.Storage.Wal;
 using Replication.Testing.Simulation.Declaring;
 using Replication.Testing.Simulation.Placing;
 using Replication.Testing.Simulation.Probes;
 using Replication.Testing.Simulation.Repair;
 using Replication.Testing.Simulation.Subjects;
-using Replication.Transport;
 
 namespace Replication.Testing.Simulation.Nodes;
 

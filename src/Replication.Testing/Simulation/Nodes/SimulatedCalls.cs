@@ -1,12 +1,8 @@
 using System.Threading.Tasks.Sources;
-using Replication.Errors;
 using Replication.Groups.Proposals;
 using Replication.Groups.Reads;
 using Replication.Groups.Shell;
-using Replication.Kv;
 using Replication.Primitives;
-using Replication.Raft.Primitives;
-using Replication.Raft.Quorums;
 using Replication.Testing.Simulation.Invariants;
 
 namespace Replication.Testing.Simulation.Nodes;

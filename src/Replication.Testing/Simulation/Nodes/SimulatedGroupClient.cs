@@ -1,11 +1,8 @@
-using Replication.Groups;
 using Replication.Groups.Moving;
 using Replication.Groups.Repair;
 using Replication.Groups.Shell;
 using Replication.Hosting;
-using Replication.Primitives;
 using Replication.Raft.Primitives;
-using Replication.Raft.Quorums;
 using Replication.Sessions;
 using Replication.StateMachines;
 

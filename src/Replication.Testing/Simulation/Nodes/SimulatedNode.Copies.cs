@@ -1,10 +1,8 @@
-using Replication.Errors;
 using Replication.Groups;
 using Replication.Hosting;
 using Replication.Raft;
 using Replication.Raft.Primitives;
 using Replication.Testing.Simulation.Probes;
-using Replication.Transport;
 
 namespace Replication.Testing.Simulation.Nodes;
 

@@ -1,4 +1,3 @@
-using Replication.Errors;
 using Replication.Groups.Applying;
 using Replication.Groups.Scheduling;
 using Replication.Testing.Simulation.Faults;

@@ -1,7 +1,6 @@
 using Replication.Hosting;
 using Replication.Raft;
 using Replication.Raft.Primitives;
-using Replication.Transport;
 
 namespace Replication.Testing.Simulation.Pages;
 

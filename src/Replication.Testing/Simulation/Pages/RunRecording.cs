@@ -4,7 +4,6 @@ using Replication.Raft;
 using Replication.Raft.Primitives;
 using Replication.Testing.Simulation.Faults;
 using Replication.Testing.Simulation.Nodes;
-using Replication.Transport;
 
 namespace Replication.Testing.Simulation.Pages;
 

@@ -1,8 +1,6 @@
 using Replication.Cluster.Nodes;
 using Replication.Cluster.Placement;
-using Replication.Primitives;
 using Replication.Raft;
-using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.Testing.Simulation.Probes;
 

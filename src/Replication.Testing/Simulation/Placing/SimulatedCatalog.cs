@@ -1,9 +1,6 @@
 using Replication.Cluster.Record;
-using Replication.Errors;
 using Replication.Hosting;
-using Replication.Sessions;
 using Replication.StateMachines;
-using Replication.Storage.Files;
 using Replication.Storage.Snapshots;
 using Replication.Testing.Simulation.Nodes;
 using Replication.Testing.Simulation.Subjects;

@@ -2,7 +2,6 @@ using Replication.Hosting;
 using Replication.Raft;
 using Replication.Raft.Primitives;
 using Replication.Testing.Simulation.Nodes;
-using Replication.Transport;
 
 namespace Replication.Testing.Simulation.Probes;
 

@@ -1,6 +1,5 @@
 using Replication.Groups.Repair;
 using Replication.Raft;
-using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.StateMachines;
 using Replication.Testing.Simulation.Nodes;

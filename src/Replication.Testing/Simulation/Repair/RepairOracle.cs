@@ -1,11 +1,8 @@
 using System.IO.Hashing;
-using Replication.Errors;
 using Replication.Groups.Repair;
 using Replication.Hosting;
 using Replication.Raft.Primitives;
-using Replication.Storage.Files;
 using Replication.Storage.Tables;
-using Replication.Testing.Disks;
 using Replication.Testing.Simulation.Nodes;
 using Replication.Testing.Simulation.Probes;
 

@@ -1,7 +1,4 @@
-using Replication.Kv;
-using Replication.Sessions;
 using Replication.Testing.Checkers;
-using Replication.Testing.Histories;
 using Replication.Testing.Simulation.Subjects;
 using Replication.Testing.Simulation.Workloads;
 

@@ -1,7 +1,6 @@
 using System.Text;
 using Replication.StateMachines;
 using Replication.Testing.Checkers;
-using Replication.Testing.Histories;
 using Replication.Testing.Simulation.Randomness;
 using Replication.Testing.Simulation.Workloads;
 

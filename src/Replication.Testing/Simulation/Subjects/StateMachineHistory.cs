@@ -1,5 +1,4 @@
 using Replication.Testing.Checkers;
-using Replication.Testing.Histories;
 using Replication.Testing.Simulation.Workloads;
 
 namespace Replication.Testing.Simulation.Subjects;

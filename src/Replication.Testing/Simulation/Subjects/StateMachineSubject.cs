@@ -1,13 +1,8 @@
 using Replication.Hosting;
-using Replication.Primitives;
 using Replication.Raft.Primitives;
-using Replication.Sessions;
 using Replication.StateMachines;
-using Replication.Storage.Files;
-using Replication.Storage.Records;
 using Replication.Storage.Snapshots;
 using Replication.Testing.Checkers;
-using Replication.Testing.Histories;
 using Replication.Testing.Simulation.Nodes;
 using Replication.Testing.Simulation.Probes;
 using Replication.Testing.Simulation.Workloads;

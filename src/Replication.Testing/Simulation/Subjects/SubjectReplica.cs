@@ -1,7 +1,6 @@
 using Replication.Geo.State;
 using Replication.Kv.Duties;
 using Replication.Log.Links;
-using Replication.Sessions;
 using Replication.StateMachines;
 using Replication.Testing.Simulation.Workloads;
 

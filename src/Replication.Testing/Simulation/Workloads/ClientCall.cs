@@ -1,7 +1,5 @@
-using Replication.Primitives;
 using Replication.Sessions;
 using Replication.Testing.Checkers;
-using Replication.Testing.Histories;
 using Replication.Testing.Simulation.Randomness;
 using Replication.Testing.Simulation.Revisions;
 

@@ -1,5 +1,3 @@
-using Replication.Sessions;
-
 namespace Replication.Testing.Simulation.Workloads;
 
 /// <summary>The sessions of one client, or of several that write in them at a time: one in each group.</summary>

@@ -1,7 +1,4 @@
-using Replication.Kv;
 using Replication.Kv.Shell;
-using Replication.Primitives;
-using Replication.Sessions;
 using Replication.Testing.Simulation.Nodes;
 using Replication.Testing.Simulation.Randomness;
 

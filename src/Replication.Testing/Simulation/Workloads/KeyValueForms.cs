@@ -1,7 +1,6 @@
 using System.Buffers.Binary;
 using System.Globalization;
 using System.Text;
-using Replication.Kv;
 
 namespace Replication.Testing.Simulation.Workloads;
 

@@ -1,8 +1,5 @@
 using Replication.Errors;
-using Replication.Primitives;
-using Replication.Sessions;
 using Replication.Testing.Checkers;
-using Replication.Testing.Histories;
 using Replication.Testing.Simulation.Events;
 using Replication.Testing.Simulation.Nodes;
 using Replication.Testing.Simulation.Probes;

@@ -1,12 +1,10 @@
 using Replication.Geo.State;
 using Replication.Indexing;
-using Replication.Kv;
 using Replication.Kv.History;
 using Replication.Kv.Shell;
 using Replication.Log.Links;
 using Replication.Log.Machine;
 using Replication.Log.Shell;
-using Replication.Primitives;
 using Replication.Storage.Engine.Snapshots;
 
 namespace Replication.Backup.Copying;

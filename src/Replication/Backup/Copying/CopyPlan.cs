@@ -3,7 +3,6 @@ using System.Security.Cryptography;
 using System.Text;
 using Replication.Backup.Format;
 using Replication.Backup.Restoring;
-using Replication.Primitives;
 using Replication.Storage.Identity;
 
 namespace Replication.Backup.Copying;

@@ -1,7 +1,6 @@
 using Replication.Backup.Format;
 using Replication.Backup.Restoring;
 using Replication.Geo.State;
-using Replication.Primitives;
 using Replication.Storage.Identity;
 
 namespace Replication.Backup.Copying;

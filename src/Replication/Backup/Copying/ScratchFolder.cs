@@ -2,17 +2,13 @@ using Replication.Backup.Format;
 using Replication.Backup.Restoring;
 using Replication.Encryption;
 using Replication.Hosting;
-using Replication.Kv;
 using Replication.Kv.History;
 using Replication.Kv.Leases;
 using Replication.Raft;
-using Replication.Raft.Members;
 using Replication.Storage.Encrypting;
 using Replication.Storage.Engine;
 using Replication.Storage.Engine.Snapshots;
-using Replication.Storage.Files;
 using Replication.Storage.Identity;
-using Replication.Storage.Records;
 
 namespace Replication.Backup.Copying;
 

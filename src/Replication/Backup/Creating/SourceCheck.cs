@@ -1,4 +1,3 @@
-using Replication.Errors;
 using Replication.Geo;
 using Replication.Geo.Shell;
 using Replication.Raft.Primitives;

@@ -1,7 +1,6 @@
 using Replication.Backup.Format;
 using Replication.Geo.State;
 using Replication.Indexing;
-using Replication.Kv;
 using Replication.Kv.History;
 using Replication.Kv.Leases;
 using Replication.Storage.Engine;

@@ -1,15 +1,11 @@
 using Replication.Backup.Format;
-using Replication.Errors;
 using Replication.Hosting;
-using Replication.Kv;
 using Replication.Primitives;
 using Replication.Raft;
-using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.Storage.Encrypting;
 using Replication.Storage.Files;
 using Replication.Storage.Identity;
-using Replication.Storage.Records;
 using Replication.Storage.Wal;
 
 namespace Replication.Backup.Restoring;

@@ -1,7 +1,5 @@
 using Replication.Backup.Format;
-using Replication.Encryption;
 using Replication.Hosting;
-using Replication.Raft.Primitives;
 using Replication.Storage.Identity;
 
 namespace Replication.Backup.Restoring;

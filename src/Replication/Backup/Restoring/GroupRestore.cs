@@ -1,17 +1,13 @@
 using Replication.Backup.Format;
-using Replication.Errors;
 using Replication.Geo;
 using Replication.Geo.State;
 using Replication.Groups.Applying;
 using Replication.Hosting;
-using Replication.Kv;
 using Replication.Kv.History;
 using Replication.Kv.Indexes;
 using Replication.Log.Links;
 using Replication.Log.Machine;
-using Replication.Primitives;
 using Replication.Raft;
-using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.Sessions;
 using Replication.StateMachines;
@@ -20,7 +16,6 @@ using Replication.Storage.Engine.Checkpoints;
 using Replication.Storage.Engine.States;
 using Replication.Storage.Files;
 using Replication.Storage.Identity;
-using Replication.Storage.Records;
 using Replication.Storage.Snapshots;
 using GroupCopy = Replication.Backup.Format.GroupCopy;
 

@@ -1,5 +1,4 @@
 using Replication.Backup.Format;
-using Replication.Primitives;
 
 namespace Replication.Backup.Restoring;
 

@@ -1,5 +1,4 @@
 using Replication.Backup.Format;
-using Replication.Errors;
 using Replication.Kv.Shell;
 using Replication.Log.Links;
 using Replication.Primitives;

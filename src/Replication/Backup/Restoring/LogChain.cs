@@ -2,7 +2,6 @@ using Replication.Backup.Format;
 using Replication.Hosting;
 using Replication.Log.Links;
 using Replication.Log.Machine;
-using Replication.Storage.Engine;
 using Replication.Storage.Engine.States;
 
 namespace Replication.Backup.Restoring;

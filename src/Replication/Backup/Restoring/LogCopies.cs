@@ -3,7 +3,6 @@ using Replication.Hosting;
 using Replication.Log;
 using Replication.Log.Links;
 using Replication.Log.Machine;
-using Replication.Primitives;
 using Replication.Storage.Engine;
 using Replication.Storage.Engine.States;
 

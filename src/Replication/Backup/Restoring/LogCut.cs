@@ -1,5 +1,3 @@
-using Replication.Primitives;
-
 namespace Replication.Backup.Restoring;
 
 /// <summary>The records that a restore keeps of a log. Those after the first gap move up, into the new history.

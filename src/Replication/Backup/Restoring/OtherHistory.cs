@@ -1,5 +1,4 @@
 using Replication.Backup.Format;
-using Replication.Errors;
 using Replication.Geo.State;
 using Replication.Kv.History;
 using Replication.Storage.Engine.States;

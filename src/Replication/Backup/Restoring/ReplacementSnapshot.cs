@@ -1,17 +1,13 @@
-using Replication.Errors;
 using Replication.Groups.Snapshots;
 using Replication.Hosting;
 using Replication.Kv.Machine;
 using Replication.Log.Machine;
-using Replication.Primitives;
 using Replication.Raft;
-using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.StateMachines;
 using Replication.Storage.Engine;
 using Replication.Storage.Files;
 using Replication.Storage.Identity;
-using Replication.Storage.Records;
 
 namespace Replication.Backup.Restoring;
 

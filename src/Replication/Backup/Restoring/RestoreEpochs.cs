@@ -1,6 +1,5 @@
 using Replication.Backup.Format;
 using Replication.Cluster.Levels;
-using Replication.Errors;
 using Replication.Geo.State;
 using Replication.Kv.History;
 using Replication.Log.Links;

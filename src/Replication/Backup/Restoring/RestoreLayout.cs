@@ -1,12 +1,8 @@
 using Replication.Backup.Format;
 using Replication.Cluster.Placement.Planning;
 using Replication.Hosting;
-using Replication.Primitives;
 using Replication.Raft;
-using Replication.Raft.Members;
 using Replication.Raft.Primitives;
-using Replication.Raft.Quorums;
-using Replication.Storage.Identity;
 
 namespace Replication.Backup.Restoring;
 

@@ -1,7 +1,5 @@
 using Replication.Backup.Format;
 using Replication.Kv.Shell;
-using Replication.Primitives;
-using Replication.Raft.Primitives;
 using Replication.Storage.Identity;
 
 namespace Replication.Backup.Restoring;

@@ -2,7 +2,6 @@ using System.Buffers.Binary;
 using Replication.Backup.Format;
 using Replication.Geo.State;
 using Replication.Kv.History;
-using Replication.Primitives;
 using Replication.Storage.Engine;
 using Replication.Storage.Engine.States;
 

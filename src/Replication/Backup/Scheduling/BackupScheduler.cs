@@ -4,7 +4,6 @@ using Replication.Backup.Format;
 using Replication.Backup.Pruning;
 using Replication.Diagnostics;
 using Replication.Hosting;
-using Replication.Storage.Files;
 
 namespace Replication.Backup.Scheduling;
 

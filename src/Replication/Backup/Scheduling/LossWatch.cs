@@ -1,6 +1,5 @@
 using Replication.Backup.Format;
 using Replication.Backup.Pruning;
-using Replication.Errors;
 using Replication.Hosting;
 using Replication.Storage.Files;
 

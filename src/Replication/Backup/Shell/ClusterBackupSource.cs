@@ -1,4 +1,3 @@
-using Replication.Access;
 using Replication.Backup.Creating;
 using Replication.Backup.Format;
 using Replication.Cluster.Placement.Shell;

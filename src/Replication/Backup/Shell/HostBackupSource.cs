@@ -3,7 +3,6 @@ using Replication.Backup.Format;
 using Replication.Cluster.Placement.Shell;
 using Replication.Cluster.Record;
 using Replication.Cluster.Record.Shell;
-using Replication.Errors;
 using Replication.Geo;
 using Replication.Geo.State;
 using Replication.Groups.Applying;

@@ -6,7 +6,6 @@ using Replication.Cluster.Nodes;
 using Replication.Cluster.Placement;
 using Replication.Cluster.Placement.Shell;
 using Replication.Encryption;
-using Replication.Errors;
 using Replication.Geo;
 using Replication.Geo.State;
 using Replication.Hosting;

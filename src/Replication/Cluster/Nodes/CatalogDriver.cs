@@ -1,8 +1,6 @@
 using Replication.Cluster.Placement;
-using Replication.Groups;
 using Replication.Hosting;
 using Replication.Raft;
-using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 
 namespace Replication.Cluster.Nodes;

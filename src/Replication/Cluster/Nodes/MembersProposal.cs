@@ -1,8 +1,5 @@
-using Replication.Groups;
 using Replication.Groups.Proposals;
 using Replication.Hosting;
-using Replication.Primitives;
-using Replication.Raft.Primitives;
 
 namespace Replication.Cluster.Nodes;
 

@@ -1,11 +1,8 @@
 using Replication.Cluster.Placement;
 using Replication.Cluster.Placement.Planning;
-using Replication.Groups;
 using Replication.Hosting;
 using Replication.Raft;
-using Replication.Raft.Members;
 using Replication.Raft.Primitives;
-using Replication.Raft.Quorums;
 using Replication.Transport;
 
 namespace Replication.Cluster.Nodes;

@@ -1,6 +1,5 @@
 using Replication.Cluster.Placement;
 using Replication.Raft;
-using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 
 namespace Replication.Cluster.Nodes;

@@ -1,7 +1,6 @@
 using System.Collections.Immutable;
 using Replication.Cluster.Placement;
 using Replication.Raft;
-using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 
 namespace Replication.Cluster.Nodes;

@@ -1,5 +1,4 @@
 using Replication.Cluster.Placement;
-using Replication.Primitives;
 using Replication.Raft.Primitives;
 using Replication.Transport;
 

@@ -1,8 +1,6 @@
 using System.Collections.Immutable;
 using Replication.Cluster.Placement.Planning;
-using Replication.Primitives;
 using Replication.Raft;
-using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 
 namespace Replication.Cluster.Nodes;

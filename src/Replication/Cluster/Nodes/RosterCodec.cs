@@ -1,7 +1,6 @@
 using System.Collections.Immutable;
 using Replication.Codecs;
 using Replication.Raft;
-using Replication.Raft.Members;
 using static Replication.Cluster.Placement.PlacementFields;
 
 namespace Replication.Cluster.Nodes;

@@ -1,7 +1,5 @@
 using Replication.Cluster.Placement;
-using Replication.Primitives;
 using Replication.Raft;
-using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 
 namespace Replication.Cluster.Nodes;

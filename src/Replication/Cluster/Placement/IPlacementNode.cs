@@ -1,11 +1,8 @@
 using Replication.Cluster.Nodes;
 using Replication.Diagnostics;
-using Replication.Groups;
 using Replication.Groups.Proposals;
 using Replication.Hosting;
-using Replication.Primitives;
 using Replication.Raft.Primitives;
-using Replication.Transport;
 
 namespace Replication.Cluster.Placement;
 

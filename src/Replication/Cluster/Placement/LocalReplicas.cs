@@ -1,5 +1,3 @@
-using Replication.Primitives;
-
 namespace Replication.Cluster.Placement;
 
 /// <summary>Founds, joins and frees this node's replicas to match the state.</summary>

@@ -1,7 +1,6 @@
 using Replication.Cluster.Nodes;
 using Replication.Cluster.Placement.Planning;
 using Replication.Diagnostics;
-using Replication.Primitives;
 
 namespace Replication.Cluster.Placement;
 

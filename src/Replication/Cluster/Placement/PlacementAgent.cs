@@ -3,10 +3,7 @@ using MessagePack;
 using Microsoft.Extensions.Logging;
 using Replication.Cluster.Nodes;
 using Replication.Diagnostics;
-using Replication.Errors;
-using Replication.Groups;
 using Replication.Hosting;
-using Replication.Primitives;
 using Replication.Raft.Primitives;
 using Replication.Transport;
 

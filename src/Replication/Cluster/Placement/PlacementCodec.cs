@@ -3,7 +3,6 @@ using Replication.Cluster.Nodes;
 using Replication.Cluster.Placement.Planning;
 using Replication.Codecs;
 using Replication.Raft;
-using Replication.Raft.Members;
 using static Replication.Cluster.Placement.PlacementFields;
 
 namespace Replication.Cluster.Placement;

@@ -2,7 +2,6 @@ using Microsoft.Extensions.Logging;
 using Replication.Cluster.Nodes;
 using Replication.Cluster.Placement.Planning;
 using Replication.Raft;
-using Replication.Raft.Members;
 
 namespace Replication.Cluster.Placement;
 

@@ -3,8 +3,6 @@ using MessagePack;
 using Replication.Cluster.Levels;
 using Replication.Cluster.Placement.Planning;
 using Replication.Codecs;
-using Replication.Errors;
-using Replication.Primitives;
 using Replication.Raft.Primitives;
 
 namespace Replication.Cluster.Placement;

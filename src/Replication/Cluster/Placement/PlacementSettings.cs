@@ -1,5 +1,3 @@
-using Replication.Raft.Quorums;
-
 namespace Replication.Cluster.Placement;
 
 /// <summary>The settings of a <see cref="PlacementAgent"/>.</summary>

@@ -2,7 +2,6 @@ using System.Collections.Immutable;
 using Replication.Cluster.Levels;
 using Replication.Cluster.Nodes;
 using Replication.Cluster.Placement.Planning;
-using Replication.Primitives;
 using Replication.Raft.Primitives;
 
 namespace Replication.Cluster.Placement;

@@ -1,11 +1,8 @@
 using System.Collections.Concurrent;
 using Replication.Cluster.Nodes;
 using Replication.Cluster.Placement.Planning;
-using Replication.Primitives;
 using Replication.Raft;
-using Replication.Raft.Members;
 using Replication.Raft.Primitives;
-using Replication.Raft.Quorums;
 
 namespace Replication.Cluster.Placement;
 

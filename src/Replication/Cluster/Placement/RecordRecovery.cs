@@ -1,5 +1,4 @@
 using Replication.Codecs;
-using Replication.Primitives;
 using Replication.Raft.Primitives;
 using static Replication.Cluster.Placement.PlacementFields;
 

@@ -1,6 +1,5 @@
 using System.Collections.Immutable;
 using Replication.Cluster.Nodes;
-using Replication.Primitives;
 using Replication.Raft.Primitives;
 
 namespace Replication.Cluster.Placement;

@@ -1,10 +1,7 @@
 using Replication.Cluster.Nodes;
 using Replication.Cluster.Placement.Planning;
-using Replication.Primitives;
 using Replication.Raft;
-using Replication.Raft.Members;
 using Replication.Raft.Primitives;
-using Replication.Raft.Quorums;
 
 namespace Replication.Cluster.Placement;
 

@@ -1,5 +1,4 @@
 using Replication.Codecs;
-using Replication.Primitives;
 using static Replication.Cluster.Placement.PlacementFields;
 
 namespace Replication.Cluster.Placement;

@@ -1,7 +1,5 @@
-using Replication.Groups;
 using Replication.Hosting;
 using Replication.Raft;
-using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 
 namespace Replication.Cluster.Placement;

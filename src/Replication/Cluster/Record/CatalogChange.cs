@@ -1,8 +1,6 @@
 using Replication.Cluster.Levels;
 using Replication.Geo.State;
-using Replication.Primitives;
 using Replication.Raft;
-using Replication.Raft.Members;
 using Replication.Storage.Identity;
 
 namespace Replication.Cluster.Record;

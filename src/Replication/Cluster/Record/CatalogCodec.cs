@@ -3,11 +3,9 @@ using MessagePack;
 using Replication.Cluster.Levels;
 using Replication.Cluster.Placement;
 using Replication.Codecs;
-using Replication.Errors;
 using Replication.Geo.State;
 using Replication.Primitives;
 using Replication.Raft;
-using Replication.Raft.Members;
 using Replication.Storage.Identity;
 
 namespace Replication.Cluster.Record;

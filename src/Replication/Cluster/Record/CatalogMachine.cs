@@ -2,9 +2,7 @@ using System.Buffers;
 using MessagePack;
 using Replication.Cluster.Nodes;
 using Replication.Cluster.Placement;
-using Replication.Errors;
 using Replication.Raft;
-using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.StateMachines;
 

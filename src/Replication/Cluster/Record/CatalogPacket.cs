@@ -1,4 +1,3 @@
-using Replication.Primitives;
 using Replication.Storage.Identity;
 
 namespace Replication.Cluster.Record;

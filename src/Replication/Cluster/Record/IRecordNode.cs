@@ -2,7 +2,6 @@ using Replication.Cluster.Levels;
 using Replication.Groups;
 using Replication.Hosting;
 using Replication.Raft;
-using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.Storage.Identity;
 using Replication.Transport;

@@ -1,11 +1,8 @@
 using System.Collections.Immutable;
 using Replication.Cluster.Levels;
 using Replication.Cluster.Levels.Gates;
-using Replication.Groups;
 using Replication.Hosting;
-using Replication.Primitives;
 using Replication.Raft;
-using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.Transport;
 

@@ -1,5 +1,4 @@
 using Replication.Cluster.Levels;
-using Replication.Primitives;
 using Replication.Raft.Primitives;
 using Replication.Storage.Identity;
 

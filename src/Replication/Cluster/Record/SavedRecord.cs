@@ -1,6 +1,5 @@
 using System.Buffers.Binary;
 using Replication.Cluster.Placement;
-using Replication.Errors;
 using Replication.Hosting;
 using Replication.Storage.Files;
 

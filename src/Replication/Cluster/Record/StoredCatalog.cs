@@ -1,5 +1,4 @@
 using Replication.Hosting;
-using Replication.Primitives;
 using Replication.Raft.Primitives;
 using Replication.StateMachines;
 using Replication.Storage.Encrypting;

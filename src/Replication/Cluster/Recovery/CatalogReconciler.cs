@@ -5,7 +5,6 @@ using Replication.Cluster.Record;
 using Replication.Groups.Recovering;
 using Replication.Primitives;
 using Replication.Raft;
-using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.StateMachines;
 using Replication.Storage.Identity;

@@ -2,10 +2,8 @@ using Replication.Cluster.Placement;
 using Replication.Cluster.Record;
 using Replication.Groups.Recovering;
 using Replication.Hosting;
-using Replication.Primitives;
 using Replication.Raft.Primitives;
 using Replication.Storage.Identity;
-using Replication.Transport;
 
 namespace Replication.Cluster.Recovery;
 

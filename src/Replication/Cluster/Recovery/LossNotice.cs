@@ -1,5 +1,4 @@
 using System.Collections.Immutable;
-using Replication.Primitives;
 using Replication.Raft.Primitives;
 
 namespace Replication.Cluster.Recovery;

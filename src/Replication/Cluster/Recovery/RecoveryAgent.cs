@@ -1,7 +1,6 @@
 using System.Collections.Immutable;
 using MessagePack;
 using Microsoft.Extensions.Logging;
-using Replication.Errors;
 using Replication.Raft.Primitives;
 using Replication.Storage.Identity;
 using Replication.Transport;

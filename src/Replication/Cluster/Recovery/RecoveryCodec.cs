@@ -4,8 +4,6 @@ using Replication.Codecs;
 using Replication.Groups.Recovering;
 using Replication.Primitives;
 using Replication.Raft;
-using Replication.Raft.Members;
-using Replication.Raft.Primitives;
 using Replication.Storage.Identity;
 using static Replication.Cluster.Placement.PlacementFields;
 

@@ -2,7 +2,6 @@ using System.Collections.Immutable;
 using Replication.Cluster.Placement;
 using Replication.Cluster.Record;
 using Replication.Groups.Recovering;
-using Replication.Primitives;
 using Replication.Raft.Primitives;
 
 namespace Replication.Cluster.Recovery;

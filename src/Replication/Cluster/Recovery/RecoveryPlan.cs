@@ -1,9 +1,7 @@
 using System.Collections.Immutable;
 using Replication.Cluster.Placement;
 using Replication.Groups.Recovering;
-using Replication.Primitives;
 using Replication.Raft;
-using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 
 namespace Replication.Cluster.Recovery;

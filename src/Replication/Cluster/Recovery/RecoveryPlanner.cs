@@ -1,8 +1,5 @@
-using Replication.Errors;
 using Replication.Groups.Recovering;
-using Replication.Primitives;
 using Replication.Raft;
-using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 
 namespace Replication.Cluster.Recovery;

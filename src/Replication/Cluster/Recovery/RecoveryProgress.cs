@@ -1,7 +1,6 @@
 using System.Collections.Immutable;
 using Replication.Hosting;
 using Replication.Raft.Primitives;
-using Replication.Storage.Files;
 using Replication.Storage.Identity;
 
 namespace Replication.Cluster.Recovery;

@@ -1,7 +1,5 @@
 using System.Collections.Immutable;
 using Replication.Cluster.Record;
-using Replication.Errors;
-using Replication.Primitives;
 using Replication.Raft.Primitives;
 
 namespace Replication.Cluster.Recovery;

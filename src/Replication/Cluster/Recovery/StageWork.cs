@@ -3,7 +3,6 @@ using Replication.Cluster.Placement;
 using Replication.Cluster.Record;
 using Replication.Groups;
 using Replication.Groups.Recovering;
-using Replication.Primitives;
 using Replication.Raft.Primitives;
 using Replication.StateMachines;
 using Replication.Storage.Identity;

@@ -1,6 +1,5 @@
 using System.Collections.Immutable;
 using Replication.Groups.Recovering;
-using Replication.Primitives;
 using Replication.Raft.Primitives;
 using Replication.Storage.Identity;
 

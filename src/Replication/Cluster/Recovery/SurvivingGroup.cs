@@ -1,7 +1,5 @@
 using Replication.Groups.Recovering;
-using Replication.Primitives;
 using Replication.Raft;
-using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.Storage.Identity;
 

@@ -4,9 +4,7 @@ using Replication.Cluster.Placement;
 using Replication.Cluster.Record;
 using Replication.Groups.Moving;
 using Replication.Groups.Recovering;
-using Replication.Primitives;
 using Replication.Raft;
-using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.Storage.Identity;
 

@@ -1,8 +1,3 @@
-using System.Text.Json.Serialization;
-using Replication.Geo;
-using Replication.Geo.State;
-using Replication.Primitives;
-
 namespace Replication.Cluster.Standby;
 
 /// <summary>The stores of a cluster, and the facts of those groups whose leaders replied. Immutable.</summary>

@@ -1,5 +1,4 @@
 using Replication.Geo;
-using Replication.Geo.State;
 using Replication.Primitives;
 
 namespace Replication.Cluster.Standby;

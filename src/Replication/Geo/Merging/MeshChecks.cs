@@ -1,7 +1,5 @@
 using Replication.Cluster.Levels;
 using Replication.Geo.State;
-using Replication.Kv;
-using Replication.Primitives;
 using Replication.Storage.Engine;
 using Replication.Storage.Engine.Snapshots;
 

@@ -1,5 +1,4 @@
 using Replication.Geo.State;
-using Replication.Kv;
 using Replication.Raft.Primitives;
 
 namespace Replication.Geo.Shell;

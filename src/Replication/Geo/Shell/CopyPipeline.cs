@@ -1,5 +1,4 @@
 using Replication.Geo.State;
-using Replication.Primitives;
 
 namespace Replication.Geo.Shell;
 

@@ -1,9 +1,6 @@
 using Microsoft.Extensions.Logging;
-using Replication.Errors;
 using Replication.Geo.State;
-using Replication.Kv;
 using Replication.Raft;
-using Replication.Raft.Members;
 
 namespace Replication.Geo.Shell;
 

@@ -1,5 +1,4 @@
 using Replication.Geo.State;
-using Replication.Primitives;
 using Replication.Storage.Engine.Snapshots;
 
 namespace Replication.Geo.Shell;

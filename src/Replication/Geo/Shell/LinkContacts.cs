@@ -1,6 +1,5 @@
 using Replication.Cluster.Levels;
 using Replication.Diagnostics;
-using Replication.Errors;
 using Replication.Geo.Merging;
 using Replication.Geo.State;
 using Replication.Primitives;

@@ -1,5 +1,4 @@
 using Replication.Diagnostics;
-using Replication.Errors;
 using Replication.Geo.Merging.Shell;
 using Replication.Geo.State;
 using Replication.Raft.Primitives;

@@ -1,7 +1,6 @@
 using System.Runtime.CompilerServices;
 using Replication.Geo.Merging.Shell;
 using Replication.Geo.State;
-using Replication.Kv;
 using Replication.Kv.History;
 
 namespace Replication.Geo.Shell;

@@ -1,6 +1,5 @@
 using Replication.Geo.State;
 using Replication.Kv.History;
-using Replication.Primitives;
 using Replication.Storage.Engine.Snapshots;
 
 namespace Replication.Geo.Shell;

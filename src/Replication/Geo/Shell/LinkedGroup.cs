@@ -1,8 +1,6 @@
 using System.Collections.Concurrent;
-using Replication.Errors;
 using Replication.Geo.Merging.Shell;
 using Replication.Geo.State;
-using Replication.Kv;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
 

@@ -1,8 +1,6 @@
 using Replication.Cluster.Levels;
 using Replication.Geo.State;
 using Replication.Groups.Shell;
-using Replication.Kv;
-using Replication.Primitives;
 using Replication.Raft.Primitives;
 using Replication.StateMachines;
 using Replication.Storage.Engine;

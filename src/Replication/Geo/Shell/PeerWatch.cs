@@ -1,6 +1,5 @@
 using System.Collections.Concurrent;
 using Replication.Geo.State;
-using Replication.Kv;
 using Replication.Raft.Primitives;
 
 namespace Replication.Geo.Shell;

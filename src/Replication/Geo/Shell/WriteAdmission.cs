@@ -1,5 +1,4 @@
 using Replication.Geo.State;
-using Replication.Primitives;
 using Replication.Sessions;
 
 namespace Replication.Geo.Shell;

@@ -1,4 +1,3 @@
-using System.Collections.Frozen;
 using Replication.Raft.Primitives;
 
 namespace Replication.Geo.State;

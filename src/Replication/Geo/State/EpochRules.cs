@@ -1,5 +1,4 @@
 using Replication.Cluster.Levels;
-using Replication.Primitives;
 using Replication.Storage.Engine;
 
 namespace Replication.Geo.State;

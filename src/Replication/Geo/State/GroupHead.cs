@@ -1,13 +1,8 @@
 using System.Text.Json;
-using System.Text.Json.Serialization;
 using Replication.Cluster.Levels;
 using Replication.Codecs;
-using Replication.Errors;
 using Replication.Indexing;
-using Replication.Kv;
 using Replication.Kv.History;
-using Replication.Primitives;
-using Replication.Raft.Primitives;
 using Replication.StateMachines;
 using Replication.Storage.Engine;
 

@@ -2,7 +2,6 @@ using System.Buffers.Binary;
 using System.Text.Json.Serialization;
 using Replication.Codecs;
 using Replication.Geo.Merging;
-using Replication.Primitives;
 using Replication.StateMachines;
 
 namespace Replication.Geo.State;

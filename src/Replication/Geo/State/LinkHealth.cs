@@ -1,4 +1,3 @@
-using Replication.Kv;
 using Replication.Primitives;
 
 namespace Replication.Geo.State;

@@ -2,7 +2,6 @@ using System.Buffers;
 using Replication.Cluster.Levels;
 using Replication.Hosting;
 using Replication.Kv.History;
-using Replication.Primitives;
 using Replication.StateMachines;
 using Replication.Storage.Engine;
 using Replication.Storage.Engine.Snapshots;

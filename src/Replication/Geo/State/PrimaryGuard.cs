@@ -1,7 +1,5 @@
-using Replication.Errors;
 using Replication.Geo.Merging;
 using Replication.Groups;
-using Replication.Kv;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
 using Replication.StateMachines;

@@ -1,6 +1,4 @@
 using Microsoft.Extensions.Logging;
-using Replication.Errors;
-using Replication.Raft.Primitives;
 
 namespace Replication.Groups.Applying;
 

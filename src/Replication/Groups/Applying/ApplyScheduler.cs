@@ -1,9 +1,7 @@
 using Replication.Diagnostics;
-using Replication.Errors;
 using Replication.Groups.Persistence;
 using Replication.Groups.Proposals;
 using Replication.Groups.Resources;
-using Replication.Primitives;
 using Replication.Raft.Primitives;
 
 namespace Replication.Groups.Applying;

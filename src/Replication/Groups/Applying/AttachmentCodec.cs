@@ -1,9 +1,6 @@
 using System.Buffers.Binary;
-using Replication.Errors;
 using Replication.Primitives;
 using Replication.Raft;
-using Replication.Raft.Members;
-using Replication.Raft.Primitives;
 
 namespace Replication.Groups.Applying;
 

@@ -2,7 +2,6 @@ using Replication.Diagnostics;
 using Replication.Groups.Persistence;
 using Replication.Groups.Scheduling;
 using Replication.Raft;
-using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.StateMachines;
 using Replication.Storage.Engine;

@@ -5,7 +5,6 @@ using Replication.Groups.Proposals;
 using Replication.Groups.Scheduling;
 using Replication.Primitives;
 using Replication.Raft;
-using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.StateMachines;
 using Replication.Storage.Engine;

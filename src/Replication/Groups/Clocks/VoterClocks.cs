@@ -1,7 +1,6 @@
 using Replication.Cluster.Levels;
 using Replication.Groups.Scheduling;
 using Replication.Raft;
-using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.Raft.Quorums;
 using Replication.Transport;

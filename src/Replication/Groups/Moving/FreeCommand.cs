@@ -1,10 +1,6 @@
-using Replication.Errors;
 using Replication.Groups.Persistence;
 using Replication.Groups.Scheduling;
 using Replication.Hosting;
-using Replication.Primitives;
-using Replication.Raft.Primitives;
-using Replication.Storage.Files;
 using Replication.Storage.Identity;
 using Replication.Storage.Wal;
 

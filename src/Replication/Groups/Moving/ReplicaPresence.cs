@@ -1,10 +1,8 @@
-using Replication.Errors;
 using Replication.Groups.Snapshots;
 using Replication.Hosting;
 using Replication.Raft;
 using Replication.Raft.Primitives;
 using Replication.Storage.Identity;
-using Replication.Transport;
 
 namespace Replication.Groups.Moving;
 

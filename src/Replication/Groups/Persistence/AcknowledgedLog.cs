@@ -1,7 +1,5 @@
-using Replication.Errors;
 using Replication.Hosting;
 using Replication.Raft;
-using Replication.Storage.Identity;
 
 namespace Replication.Groups.Persistence;
 

@@ -1,6 +1,5 @@
 using Replication.Errors;
 using Replication.Primitives;
-using Replication.Raft.Primitives;
 
 namespace Replication.Groups.Persistence;
 

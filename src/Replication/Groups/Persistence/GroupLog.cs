@@ -1,6 +1,5 @@
 using Replication.Errors;
 using Replication.Primitives;
-using Replication.Raft.Primitives;
 using Replication.Storage.Files;
 using Replication.Storage.Records;
 using Replication.Storage.Wal;

@@ -1,7 +1,6 @@
 using Replication.Errors;
 using Replication.Primitives;
 using Replication.Raft;
-using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.Storage.Payloads;
 using Replication.Storage.Wal;

@@ -1,7 +1,6 @@
 using Replication.Diagnostics;
 using Replication.Groups.Snapshots;
 using Replication.Primitives;
-using Replication.Raft.Primitives;
 
 namespace Replication.Groups.Persistence;
 

@@ -1,4 +1,3 @@
-using Replication.Raft.Primitives;
 using Replication.Storage.Wal;
 
 namespace Replication.Groups.Persistence;

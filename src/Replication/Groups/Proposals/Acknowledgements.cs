@@ -1,9 +1,6 @@
-using Replication.Kv;
 using Replication.Primitives;
 using Replication.Raft;
-using Replication.Raft.Members;
 using Replication.Raft.Primitives;
-using Replication.Raft.Quorums;
 
 namespace Replication.Groups.Proposals;
 

@@ -1,7 +1,6 @@
 using System.Runtime.InteropServices;
 using Replication.Errors;
 using Replication.Groups.Scheduling;
-using Replication.Primitives;
 using Replication.Sessions;
 using Replication.StateMachines;
 

@@ -1,9 +1,7 @@
 using Replication.Groups.Scheduling;
 using Replication.Hosting;
-using Replication.Primitives;
 using Replication.Raft.Primitives;
 using Replication.StateMachines;
-using Replication.Transport;
 
 namespace Replication.Groups.Proposals;
 

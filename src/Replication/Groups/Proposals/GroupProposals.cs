@@ -2,7 +2,6 @@ using Replication.Groups.Persistence;
 using Replication.Groups.Resources;
 using Replication.Hosting;
 using Replication.Raft.Primitives;
-using Replication.Transport;
 
 namespace Replication.Groups.Proposals;
 

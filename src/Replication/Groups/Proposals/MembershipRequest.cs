@@ -1,7 +1,6 @@
 using MessagePack;
 using Replication.Primitives;
 using Replication.Raft;
-using Replication.Raft.Members;
 
 namespace Replication.Groups.Proposals;
 

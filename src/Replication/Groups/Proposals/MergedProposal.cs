@@ -1,5 +1,4 @@
 using Replication.Diagnostics;
-using Replication.Primitives;
 using Replication.Raft.Primitives;
 using Replication.Sessions;
 using Replication.StateMachines;

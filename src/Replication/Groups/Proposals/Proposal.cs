@@ -1,8 +1,6 @@
 using Replication.Diagnostics;
 using Replication.Groups.Scheduling;
-using Replication.Primitives;
 using Replication.Raft.Primitives;
-using Replication.Raft.Quorums;
 using Replication.Sessions;
 using Replication.StateMachines;
 

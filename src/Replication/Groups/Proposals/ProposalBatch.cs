@@ -1,8 +1,6 @@
 using Replication.Groups.Persistence;
 using Replication.Primitives;
 using Replication.Raft;
-using Replication.Raft.Inputs;
-using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.StateMachines;
 using Replication.Storage.Wal;

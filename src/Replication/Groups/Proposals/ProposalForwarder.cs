@@ -1,10 +1,8 @@
 using Replication.Groups.Resources;
 using Replication.Hosting;
-using Replication.Primitives;
 using Replication.Raft;
 using Replication.Raft.Primitives;
 using Replication.StateMachines;
-using Replication.Transport;
 
 namespace Replication.Groups.Proposals;
 

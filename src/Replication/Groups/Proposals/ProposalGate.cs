@@ -1,6 +1,4 @@
 using Replication.Groups.Resources;
-using Replication.Primitives;
-using Replication.Raft.Primitives;
 
 namespace Replication.Groups.Proposals;
 

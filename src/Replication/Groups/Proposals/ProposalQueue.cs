@@ -1,8 +1,6 @@
-using Replication.Errors;
 using Replication.Groups.Scheduling;
 using Replication.Primitives;
 using Replication.Raft;
-using Replication.Raft.Inputs;
 using Replication.Raft.Primitives;
 
 namespace Replication.Groups.Proposals;

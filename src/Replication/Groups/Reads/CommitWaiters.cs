@@ -1,5 +1,4 @@
 using System.Collections.Immutable;
-using Replication.Raft.Primitives;
 using Replication.Raft.Roles;
 
 namespace Replication.Groups.Reads;

@@ -1,6 +1,4 @@
-using Replication.Errors;
 using Replication.Groups.Shell;
-using Replication.Primitives;
 using Replication.Raft;
 using Replication.Raft.Primitives;
 

@@ -1,7 +1,5 @@
-using Replication.Errors;
 using Replication.Groups.Scheduling;
 using Replication.Groups.Shell;
-using Replication.Primitives;
 using Replication.Raft;
 using Replication.Raft.Primitives;
 

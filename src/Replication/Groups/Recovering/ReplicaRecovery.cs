@@ -4,7 +4,6 @@ using Replication.Groups.Snapshots;
 using Replication.Primitives;
 using Replication.Raft;
 using Replication.Raft.Inputs;
-using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.Storage.Identity;
 

@@ -1,10 +1,8 @@
 using Replication.Diagnostics;
-using Replication.Errors;
 using Replication.Groups.Applying;
 using Replication.Groups.Persistence;
 using Replication.Groups.Scheduling;
 using Replication.Hosting;
-using Replication.Primitives;
 using Replication.Raft.Inputs;
 using Replication.Raft.Primitives;
 using Replication.StateMachines;

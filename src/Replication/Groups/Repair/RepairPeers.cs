@@ -4,7 +4,6 @@ using Replication.Hosting;
 using Replication.Primitives;
 using Replication.Raft;
 using Replication.Raft.Inputs;
-using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.Transport;
 

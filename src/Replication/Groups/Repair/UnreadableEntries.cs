@@ -2,8 +2,6 @@ using Replication.Groups.Persistence;
 using Replication.Groups.Scheduling;
 using Replication.Primitives;
 using Replication.Raft;
-using Replication.Raft.Inputs;
-using Replication.Raft.Primitives;
 
 namespace Replication.Groups.Repair;
 

@@ -1,6 +1,5 @@
 using Replication.Groups.Proposals;
 using Replication.Groups.Scheduling;
-using Replication.Primitives;
 using Replication.Raft.Primitives;
 using Replication.StateMachines;
 

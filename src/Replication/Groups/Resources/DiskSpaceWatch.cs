@@ -2,7 +2,6 @@ using Replication.Diagnostics;
 using Replication.Groups.Scheduling;
 using Replication.Hosting;
 using Replication.Raft.Primitives;
-using Replication.Storage.Files;
 
 namespace Replication.Groups.Resources;
 

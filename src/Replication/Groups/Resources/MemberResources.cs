@@ -1,8 +1,6 @@
 using Replication.Cluster.Levels;
 using Replication.Groups.Scheduling;
-using Replication.Primitives;
 using Replication.Raft;
-using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.StateMachines;
 using Replication.Transport;

@@ -1,5 +1,4 @@
 using Replication.Hosting;
-using Replication.Transport;
 
 namespace Replication.Groups.Resources;
 

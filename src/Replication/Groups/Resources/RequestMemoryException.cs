@@ -1,5 +1,3 @@
-using Replication.Errors;
-
 namespace Replication.Groups.Resources;
 
 /// <summary><see cref="RequestMemory"/> refused a reservation.</summary>

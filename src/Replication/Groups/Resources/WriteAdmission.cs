@@ -1,9 +1,7 @@
 using Replication.Diagnostics;
 using Replication.Groups.Proposals;
 using Replication.Groups.Scheduling;
-using Replication.Primitives;
 using Replication.Raft;
-using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.StateMachines;
 

@@ -3,9 +3,7 @@ using Replication.Groups.Persistence;
 using Replication.Groups.Resources;
 using Replication.Hosting;
 using Replication.Raft;
-using Replication.Raft.Inputs;
 using Replication.Raft.Primitives;
-using Replication.Storage.Files;
 using Replication.Storage.Wal;
 
 namespace Replication.Groups.Scheduling;

@@ -6,11 +6,8 @@ using Replication.Groups.Proposals;
 using Replication.Groups.Repair;
 using Replication.Groups.Resources;
 using Replication.Hosting;
-using Replication.Primitives;
 using Replication.Raft;
-using Replication.Raft.Members;
 using Replication.Raft.Primitives;
-using Replication.Transport;
 
 namespace Replication.Groups.Scheduling;
 

@@ -1,7 +1,6 @@
 using System.Runtime.InteropServices;
 using Replication.Hosting;
 using Replication.Raft.Primitives;
-using Replication.Transport;
 
 namespace Replication.Groups.Scheduling;
 

@@ -1,12 +1,9 @@
 using System.Runtime.CompilerServices;
-using Replication.Errors;
 using Replication.Groups.Moving;
 using Replication.Groups.Repair;
 using Replication.Groups.Snapshots;
 using Replication.Hosting;
-using Replication.Primitives;
 using Replication.Raft.Primitives;
-using Replication.Raft.Quorums;
 using Replication.Sessions;
 using Replication.StateMachines;
 

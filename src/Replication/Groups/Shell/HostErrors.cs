@@ -1,4 +1,3 @@
-using Replication.Errors;
 using Replication.Raft.Invariants;
 
 namespace Replication.Groups.Shell;

@@ -6,7 +6,6 @@ using Replication.Groups.Scheduling;
 using Replication.Groups.Snapshots;
 using Replication.Hosting;
 using Replication.Raft.Primitives;
-using Replication.Raft.Quorums;
 using Replication.Sessions;
 
 namespace Replication.Groups.Shell;

@@ -1,8 +1,6 @@
 using System.Numerics;
 using System.Threading.Tasks.Sources;
 using Replication.Groups.Proposals;
-using Replication.Primitives;
-using Replication.Raft.Primitives;
 
 namespace Replication.Groups.Shell;
 

@@ -1,8 +1,6 @@
 using System.Buffers;
 using Replication.Groups.Proposals;
 using Replication.Groups.Scheduling;
-using Replication.Primitives;
-using Replication.Raft.Primitives;
 using Replication.Sessions;
 
 namespace Replication.Groups.Shell;

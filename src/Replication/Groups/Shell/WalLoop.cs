@@ -1,9 +1,7 @@
-using Replication.Errors;
 using Replication.Groups.Persistence;
 using Replication.Groups.Scheduling;
 using Replication.Hosting;
 using Replication.Raft.Primitives;
-using Replication.Storage.Records;
 using Replication.Storage.Wal;
 
 namespace Replication.Groups.Shell;

@@ -2,7 +2,6 @@ using System.Buffers.Binary;
 using System.Security.Cryptography;
 using Replication.Errors;
 using Replication.Hosting;
-using Replication.Storage.Files;
 
 namespace Replication.Groups.Snapshots;
 

@@ -1,5 +1,4 @@
 using Replication.Groups.Scheduling;
-using Replication.Primitives;
 using Replication.Raft.Primitives;
 using Replication.StateMachines;
 using Replication.Storage.Manifests;

@@ -1,6 +1,4 @@
-using Replication.Errors;
 using Replication.Hosting;
-using Replication.Storage.Files;
 using Replication.Storage.Snapshots;
 using Replication.Transport;
 

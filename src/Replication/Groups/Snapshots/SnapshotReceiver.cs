@@ -1,10 +1,8 @@
 using Replication.Diagnostics;
-using Replication.Errors;
 using Replication.Groups.Resources;
 using Replication.Groups.Scheduling;
 using Replication.Hosting;
 using Replication.Raft.Primitives;
-using Replication.Storage.Files;
 using Replication.Storage.Shipping;
 using Replication.Transport;
 

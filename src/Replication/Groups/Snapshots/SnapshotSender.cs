@@ -1,12 +1,9 @@
 using Replication.Diagnostics;
-using Replication.Errors;
 using Replication.Groups.Scheduling;
 using Replication.Hosting;
 using Replication.Raft;
-using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.StateMachines;
-using Replication.Storage.Files;
 using Replication.Storage.Manifests;
 using Replication.Storage.Shipping;
 using Replication.Transport;

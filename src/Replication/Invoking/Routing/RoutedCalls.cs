@@ -1,9 +1,6 @@
 using System.Runtime.CompilerServices;
 using System.Security.Cryptography;
 using Replication.Errors;
-using Replication.Kv;
-using Replication.Log;
-using Replication.Primitives;
 using Replication.Sessions;
 using static Replication.Errors.RetryState;
 

@@ -5,7 +5,6 @@ using Replication.Groups.Proposals;
 using Replication.Groups.Scheduling;
 using Replication.Kv.History;
 using Replication.Kv.Machine;
-using Replication.Primitives;
 using Replication.Raft.Primitives;
 
 namespace Replication.Kv.Duties;

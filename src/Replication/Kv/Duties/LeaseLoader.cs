@@ -1,4 +1,3 @@
-using Replication.Errors;
 using Replication.Groups;
 using Replication.Kv.Machine;
 

@@ -3,7 +3,6 @@ using Replication.Groups;
 using Replication.Groups.Scheduling;
 using Replication.Kv.Indexes;
 using Replication.Kv.Machine;
-using Replication.Primitives;
 using Replication.Raft.Primitives;
 using Replication.StateMachines;
 

@@ -1,7 +1,6 @@
 using System.Buffers.Binary;
 using Replication.Codecs;
 using Replication.Primitives;
-using Replication.Raft.Primitives;
 using Replication.Storage.Engine;
 
 namespace Replication.Kv.History;

@@ -1,5 +1,4 @@
 using Replication.Codecs;
-using Replication.Raft.Primitives;
 using Replication.Storage.Engine.Snapshots;
 
 namespace Replication.Kv.History;

@@ -6,8 +6,6 @@ using Replication.Geo.State;
 using Replication.Indexing;
 using Replication.Kv.Importing;
 using Replication.Kv.Leases;
-using Replication.Primitives;
-using Replication.Raft.Primitives;
 
 namespace Replication.Kv.History;
 

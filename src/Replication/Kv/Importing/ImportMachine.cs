@@ -6,7 +6,6 @@ using Replication.Kv.History;
 using Replication.Kv.Indexes;
 using Replication.Kv.Leases;
 using Replication.Primitives;
-using Replication.Raft.Primitives;
 using Replication.StateMachines;
 using Replication.Storage.Engine;
 using Replication.Storage.Engine.Snapshots;

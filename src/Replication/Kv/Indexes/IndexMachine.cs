@@ -1,6 +1,5 @@
 using Replication.Indexing;
 using Replication.Kv.History;
-using Replication.Kv.Links;
 using Replication.Kv.Machine;
 using Replication.StateMachines;
 using Replication.Storage.Engine;

@@ -1,7 +1,6 @@
 using Replication.Cluster.Levels;
 using Replication.Kv.History;
 using Replication.Primitives;
-using Replication.Raft.Primitives;
 using Replication.StateMachines;
 using Replication.Storage.Engine;
 using Replication.Storage.Engine.Snapshots;

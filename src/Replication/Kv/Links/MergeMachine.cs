@@ -6,7 +6,6 @@ using Replication.Geo.Merging;
 using Replication.Geo.State;
 using Replication.Kv.History;
 using Replication.Kv.Machine;
-using Replication.Primitives;
 using Replication.StateMachines;
 using Replication.Storage.Engine;
 using Replication.Storage.Engine.Snapshots;

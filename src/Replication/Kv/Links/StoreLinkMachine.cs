@@ -9,7 +9,6 @@ using Replication.Kv.Indexes;
 using Replication.Kv.Leases;
 using Replication.Kv.Machine;
 using Replication.Primitives;
-using Replication.Raft.Primitives;
 using Replication.StateMachines;
 using Replication.Storage.Engine;
 using Replication.Storage.Engine.Snapshots;

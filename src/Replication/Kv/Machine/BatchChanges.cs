@@ -1,6 +1,5 @@
 using System.Runtime.InteropServices;
 using Replication.Hosting;
-using Replication.Storage.Engine;
 
 namespace Replication.Kv.Machine;
 

@@ -1,7 +1,6 @@
 using System.Buffers;
 using MessagePack;
 using Replication.Codecs;
-using Replication.Raft.Primitives;
 
 namespace Replication.Kv.Machine;
 

@@ -1,6 +1,5 @@
 using System.Buffers;
 using MessagePack;
-using Replication.Errors;
 using Replication.Geo.State;
 using Replication.Hosting;
 using Replication.Kv.History;
@@ -12,7 +11,6 @@ using Replication.Sessions;
 using Replication.StateMachines;
 using Replication.Storage.Engine;
 using Replication.Storage.Engine.States;
-using Replication.Storage.Files;
 
 namespace Replication.Kv.Machine;
 

@@ -4,7 +4,6 @@ using Replication.Cluster.Levels;
 using Replication.Codecs;
 using Replication.Kv.Importing;
 using Replication.Kv.Transactions;
-using Replication.Primitives;
 using Replication.StateMachines;
 
 namespace Replication.Kv.Machine;

@@ -1,4 +1,3 @@
-using Replication.Errors;
 using Replication.Geo.Merging;
 using Replication.Groups.Prefetching;
 using Replication.Kv.History;

@@ -1,4 +1,3 @@
-using Replication.Errors;
 using Replication.Raft.Primitives;
 
 namespace Replication.Kv.Shell;

@@ -2,7 +2,6 @@ using System.Text;
 using Replication.Geo.Shell;
 using Replication.Geo.State;
 using Replication.Kv.Machine;
-using Replication.Primitives;
 
 namespace Replication.Kv.Shell;
 

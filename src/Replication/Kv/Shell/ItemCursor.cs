@@ -1,6 +1,5 @@
 using Replication.Kv.History;
 using Replication.Primitives;
-using Replication.Raft.Primitives;
 using Replication.Storage.Engine;
 using Replication.Storage.Engine.Snapshots;
 using Replication.Storage.Tables;

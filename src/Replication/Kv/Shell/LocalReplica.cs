@@ -1,12 +1,10 @@
 using System.Text;
-using Replication.Errors;
 using Replication.Geo.Shell;
 using Replication.Geo.State;
 using Replication.Groups.Shell;
 using Replication.Hosting;
 using Replication.Kv.Duties;
 using Replication.Kv.History;
-using Replication.Primitives;
 using Replication.Raft.Primitives;
 using Replication.Storage.Engine;
 

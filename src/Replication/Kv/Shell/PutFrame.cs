@@ -1,6 +1,5 @@
 using System.Runtime.ExceptionServices;
 using Replication.Groups.Shell;
-using Replication.Sessions;
 
 namespace Replication.Kv.Shell;
 

@@ -1,7 +1,5 @@
-using Replication.Errors;
 using Replication.Groups.Shell;
 using Replication.Kv.History;
-using Replication.Primitives;
 using Replication.Raft.Primitives;
 
 namespace Replication.Kv.Shell;

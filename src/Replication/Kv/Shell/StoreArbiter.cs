@@ -1,8 +1,6 @@
 using System.Globalization;
 using System.Text;
-using Replication.Errors;
 using Replication.Geo.State;
-using Replication.Primitives;
 using Replication.Sessions;
 
 namespace Replication.Kv.Shell;

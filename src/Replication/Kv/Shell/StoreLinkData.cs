@@ -1,11 +1,9 @@
-using Replication.Errors;
 using Replication.Geo.Shell;
 using Replication.Geo.State;
 using Replication.Kv.History;
 using Replication.Kv.Leases;
 using Replication.Kv.Links;
 using Replication.Kv.Machine;
-using Replication.Primitives;
 using Replication.Storage.Engine;
 using Replication.Storage.Engine.Snapshots;
 

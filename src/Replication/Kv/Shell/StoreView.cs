@@ -3,9 +3,6 @@ using Replication.Hosting;
 using Replication.Indexing;
 using Replication.Kv.History;
 using Replication.Kv.Indexes;
-using Replication.Kv.Links;
-using Replication.Primitives;
-using Replication.Storage.Engine;
 using Replication.Storage.Engine.Snapshots;
 
 namespace Replication.Kv.Shell;

@@ -1,10 +1,7 @@
-using Replication.Errors;
 using Replication.Groups.Shell;
 using Replication.Kv.History;
 using Replication.Kv.Machine;
 using Replication.Kv.Transactions;
-using Replication.Primitives;
-using Replication.Raft.Primitives;
 using Replication.Sessions;
 using Replication.StateMachines;
 

@@ -3,7 +3,6 @@ using Replication.Cluster.Levels;
 using Replication.Kv.History;
 using Replication.Kv.Indexes;
 using Replication.Kv.Machine;
-using Replication.Raft.Primitives;
 using Replication.StateMachines;
 using Replication.Storage.Engine;
 using Replication.Storage.Engine.Snapshots;

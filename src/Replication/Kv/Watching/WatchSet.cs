@@ -1,7 +1,5 @@
-using Replication.Errors;
 using Replication.Kv.History;
 using Replication.Kv.Shell;
-using Replication.Primitives;
 using Replication.Raft;
 using Replication.Raft.Primitives;
 

@@ -5,7 +5,6 @@ using Replication.Groups;
 using Replication.Groups.Proposals;
 using Replication.Groups.Scheduling;
 using Replication.Log.Machine;
-using Replication.Primitives;
 using Replication.Raft.Primitives;
 using Replication.StateMachines;
 

@@ -3,7 +3,6 @@ using Replication.Codecs;
 using Replication.Geo.State;
 using Replication.Kv.History;
 using Replication.Log.Machine;
-using Replication.Primitives;
 
 namespace Replication.Log.Links;
 

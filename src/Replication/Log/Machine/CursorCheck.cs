@@ -1,7 +1,5 @@
 using Replication.Hosting;
-using Replication.Kv;
 using Replication.Log.Links;
-using Replication.Primitives;
 using Replication.Storage.Engine;
 using Replication.Storage.Engine.Snapshots;
 

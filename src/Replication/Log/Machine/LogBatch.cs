@@ -1,8 +1,6 @@
 using System.Buffers.Binary;
 using Replication.Cluster.Levels;
 using Replication.Codecs;
-using Replication.Errors;
-using Replication.Log;
 using Replication.StateMachines;
 
 namespace Replication.Log.Machine;

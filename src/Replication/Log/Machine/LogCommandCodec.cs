@@ -1,6 +1,5 @@
 using MessagePack;
 using Replication.Codecs;
-using Replication.Errors;
 using Replication.StateMachines;
 
 namespace Replication.Log.Machine;

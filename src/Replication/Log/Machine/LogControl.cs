@@ -1,5 +1,4 @@
 using System.Buffers;
-using System.Text;
 using MessagePack;
 using Replication.Cluster.Levels;
 using Replication.Codecs;

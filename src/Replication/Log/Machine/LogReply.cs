@@ -1,9 +1,7 @@
 using System.Buffers;
 using MessagePack;
 using Replication.Codecs;
-using Replication.Kv;
 using Replication.Log.Links;
-using Replication.Primitives;
 using Replication.StateMachines;
 
 namespace Replication.Log.Machine;

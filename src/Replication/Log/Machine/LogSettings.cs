@@ -1,7 +1,6 @@
 using System.Buffers;
 using MessagePack;
 using Replication.Codecs;
-using Replication.Log;
 
 namespace Replication.Log.Machine;
 

@@ -5,15 +5,12 @@ using Replication.Cluster.Levels;
 using Replication.Codecs;
 using Replication.Geo.State;
 using Replication.Hosting;
-using Replication.Log;
 using Replication.Log.Links;
 using Replication.Primitives;
-using Replication.Raft.Primitives;
 using Replication.Sessions;
 using Replication.StateMachines;
 using Replication.Storage.Engine;
 using Replication.Storage.Engine.States;
-using Replication.Storage.Files;
 
 namespace Replication.Log.Machine;
 

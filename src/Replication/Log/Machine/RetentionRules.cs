@@ -1,6 +1,5 @@
 using Replication.Cluster.Levels;
 using Replication.Log.Links;
-using Replication.Primitives;
 using Replication.Storage.Engine;
 using Replication.Storage.Engine.Snapshots;
 

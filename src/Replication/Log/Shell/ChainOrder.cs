@@ -1,5 +1,4 @@
 using Replication.Groups.Shell;
-using Replication.Sessions;
 
 namespace Replication.Log.Shell;
 

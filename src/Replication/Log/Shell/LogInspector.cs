@@ -3,7 +3,6 @@ using Replication.Groups.Shell;
 using Replication.Hosting;
 using Replication.Log.Links;
 using Replication.Log.Machine;
-using Replication.Storage.Engine;
 using Replication.Storage.Engine.Snapshots;
 
 namespace Replication.Log.Shell;

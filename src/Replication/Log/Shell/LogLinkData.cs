@@ -4,7 +4,6 @@ using Replication.Geo.State;
 using Replication.Groups.Shell;
 using Replication.Log.Links;
 using Replication.Log.Machine;
-using Replication.Primitives;
 using Replication.Storage.Engine.Snapshots;
 
 namespace Replication.Log.Shell;

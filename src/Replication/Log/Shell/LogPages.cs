@@ -1,8 +1,5 @@
-using Replication.Errors;
 using Replication.Hosting;
-using Replication.Kv;
 using Replication.Log.Machine;
-using Replication.Storage.Engine;
 
 namespace Replication.Log.Shell;
 

@@ -1,7 +1,5 @@
-using Replication.Errors;
 using Replication.Geo.Shell;
 using Replication.Groups.Shell;
-using Replication.Kv;
 using Replication.Log.Machine;
 
 namespace Replication.Log.Shell;

@@ -1,7 +1,5 @@
 using System.Runtime.CompilerServices;
-using Replication.Errors;
 using Replication.Groups.Shell;
-using Replication.Kv;
 
 namespace Replication.Log.Shell;
 

@@ -1,10 +1,7 @@
-using Replication.Errors;
 using Replication.Geo.Shell;
 using Replication.Geo.State;
 using Replication.Groups.Shell;
-using Replication.Kv;
 using Replication.Log.Machine;
-using Replication.Primitives;
 using Replication.Sessions;
 
 namespace Replication.Log.Shell;

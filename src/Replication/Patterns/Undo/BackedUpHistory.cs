@@ -2,9 +2,7 @@ using Replication.Backup;
 using Replication.Backup.Copying;
 using Replication.Backup.Format;
 using Replication.Backup.Restoring;
-using Replication.Kv;
 using Replication.Kv.History;
-using Replication.Primitives;
 
 namespace Replication.Patterns.Undo;
 

@@ -1,6 +1,4 @@
-using Replication.Kv;
 using Replication.Patterns.Transfer;
-using Replication.Primitives;
 
 namespace Replication.Patterns.Undo;
 

@@ -1,5 +1,4 @@
 using System.IO.Hashing;
-using Replication.Kv;
 
 namespace Replication.Patterns.Undo;
 

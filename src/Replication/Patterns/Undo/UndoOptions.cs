@@ -1,6 +1,4 @@
 using Replication.Backup.Format;
-using Replication.Kv;
-using Replication.Primitives;
 
 namespace Replication.Patterns.Undo;
 

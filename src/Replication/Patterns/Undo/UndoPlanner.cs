@@ -1,7 +1,4 @@
-using Replication.Errors;
-using Replication.Kv;
 using Replication.Kv.Shell;
-using Replication.Primitives;
 
 namespace Replication.Patterns.Undo;
 

@@ -1,6 +1,3 @@
-using Replication.Kv;
-using Replication.Primitives;
-
 namespace Replication.Patterns.Undo;
 
 /// <summary>Sorts the revisions of one partition, oldest first, into changes to undo and changes that stay.</summary>

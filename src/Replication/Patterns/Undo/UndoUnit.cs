@@ -1,5 +1,3 @@
-using Replication.Kv;
-
 namespace Replication.Patterns.Undo;
 
 /// <summary>One change to undo, with the state of its key before it.</summary>

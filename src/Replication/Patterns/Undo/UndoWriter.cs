@@ -1,5 +1,3 @@
-using Replication.Errors;
-using Replication.Kv;
 using Replication.Kv.Leases;
 using Replication.Kv.Machine;
 using Replication.Patterns.Transfer;

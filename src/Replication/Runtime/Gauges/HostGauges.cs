@@ -1,10 +1,8 @@
 using System.Diagnostics.Metrics;
 using Replication.Diagnostics;
-using Replication.Groups;
 using Replication.Groups.Resources;
 using Replication.Hosting;
 using Replication.Raft;
-using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.Runtime.Scrubbing;
 using Replication.Storage.Wal;

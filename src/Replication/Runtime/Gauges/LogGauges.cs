@@ -1,6 +1,5 @@
 using System.Diagnostics.Metrics;
 using Replication.Diagnostics;
-using Replication.Log;
 using Replication.Raft.Primitives;
 
 namespace Replication.Runtime;

@@ -1,5 +1,4 @@
 using System.Text;
-using Replication.Kv;
 using Replication.Kv.History;
 using Replication.Kv.Shell;
 using Replication.Patterns.Collections;

@@ -1,9 +1,7 @@
 using System.Diagnostics;
 using System.Diagnostics.Metrics;
 using Replication.Diagnostics;
-using Replication.Errors;
 using Replication.Kv.History;
-using Replication.Patterns.Collections;
 using Replication.Raft.Primitives;
 
 namespace Replication.Runtime;

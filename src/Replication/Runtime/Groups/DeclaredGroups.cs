@@ -2,7 +2,6 @@ using Replication.Cluster.Levels;
 using Replication.Cluster.Record;
 using Replication.Diagnostics;
 using Replication.Hosting;
-using Replication.Primitives;
 using Replication.Storage.Identity;
 
 namespace Replication.Runtime;

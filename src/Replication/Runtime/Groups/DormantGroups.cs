@@ -1,18 +1,14 @@
 using System.Collections.Concurrent;
 using Microsoft.Extensions.Logging;
 using Replication.Diagnostics;
-using Replication.Errors;
 using Replication.Groups.Persistence;
 using Replication.Groups.Scheduling;
 using Replication.Groups.Shell;
 using Replication.Hosting;
-using Replication.Primitives;
 using Replication.Raft;
-using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.Storage.Files;
 using Replication.Storage.Identity;
-using Replication.Storage.Snapshots;
 using Replication.Storage.Wal;
 
 namespace Replication.Runtime;

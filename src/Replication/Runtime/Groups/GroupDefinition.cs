@@ -1,6 +1,4 @@
-using Replication.Primitives;
 using Replication.Raft;
-using Replication.Raft.Members;
 using Replication.Runtime;
 using Replication.Storage.Identity;
 

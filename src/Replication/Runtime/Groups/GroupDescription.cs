@@ -1,6 +1,3 @@
-using Replication.Groups;
-using Replication.Primitives;
-
 namespace Replication.Hosting;
 
 /// <summary>A group in the result of <see cref="ReplicaHost.ListGroups"/>.</summary>

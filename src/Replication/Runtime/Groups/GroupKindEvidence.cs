@@ -1,15 +1,11 @@
 using Replication.Cluster.Levels;
-using Replication.Errors;
 using Replication.Hosting;
 using Replication.Kv.Machine;
 using Replication.Log.Links;
 using Replication.Log.Machine;
-using Replication.Primitives;
 using Replication.Raft.Primitives;
 using Replication.StateMachines;
 using Replication.Storage.Encrypting;
-using Replication.Storage.Engine;
-using Replication.Storage.Files;
 using Replication.Storage.Identity;
 using Replication.Storage.Migration;
 using Replication.Storage.Records;

@@ -2,7 +2,6 @@ using Replication.Backup.Restoring;
 using Replication.Groups;
 using Replication.Groups.Scheduling;
 using Replication.Groups.Shell;
-using Replication.Primitives;
 using Replication.Storage.Wal;
 
 namespace Replication.Runtime;

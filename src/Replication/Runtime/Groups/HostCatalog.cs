@@ -1,10 +1,7 @@
 using System.Collections.Concurrent;
 using Replication.Cluster.Record;
 using Replication.Hosting;
-using Replication.Primitives;
 using Replication.Raft;
-using Replication.Raft.Members;
-using Replication.Storage.Files;
 using Replication.Storage.Identity;
 
 namespace Replication.Runtime;

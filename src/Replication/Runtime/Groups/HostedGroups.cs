@@ -12,7 +12,6 @@ using Replication.Sessions;
 using Replication.StateMachines;
 using Replication.Storage.Engine;
 using Replication.Storage.Identity;
-using Replication.Storage.Records;
 using Replication.Storage.Snapshots;
 
 namespace Replication.Runtime;

@@ -1,7 +1,6 @@
 using MessagePack;
 using Replication.Codecs;
 using Replication.Hosting;
-using Replication.Primitives;
 using Replication.Raft;
 using Replication.Raft.Primitives;
 using Replication.Transport;

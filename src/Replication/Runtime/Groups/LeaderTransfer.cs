@@ -1,6 +1,5 @@
 using Replication.Hosting;
 using Replication.Raft;
-using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 
 namespace Replication.Runtime;

@@ -1,9 +1,5 @@
 using Replication.Errors;
 using Replication.Groups.Shell;
-using Replication.Kv;
-using Replication.Primitives;
-using Replication.Raft.Quorums;
-using Replication.Sessions;
 using Replication.StateMachines;
 
 namespace Replication.Hosting;

@@ -1,6 +1,5 @@
 using Microsoft.Extensions.Configuration;
 using Replication.Parsing;
-using Replication.Raft.Quorums;
 using Replication.Settings;
 
 namespace Replication.Runtime;

@@ -5,9 +5,6 @@ using Replication.Geo.Shell;
 using Replication.Log.Producing.Shell;
 using Replication.StateMachines;
 using Replication.Storage.Engine;
-using Replication.Storage.Identity;
-using Replication.Storage.Records;
-using Replication.Transport;
 
 namespace Replication.Hosting;
 

@@ -1,12 +1,8 @@
 using System.ComponentModel;
 using Microsoft.Extensions.Configuration;
 using Replication.Backup;
-using Replication.Encryption;
-using Replication.Kv;
 using Replication.Raft.Primitives;
-using Replication.Raft.Quorums;
 using Replication.Runtime;
-using Replication.Storage.Engine;
 
 namespace Replication.Hosting;
 

@@ -1,12 +1,10 @@
 using Microsoft.Extensions.Logging;
 using Replication.Diagnostics;
-using Replication.Errors;
 using Replication.Groups;
 using Replication.Groups.Persistence;
 using Replication.Groups.Repair;
 using Replication.Groups.Scheduling;
 using Replication.Groups.Shell;
-using Replication.Primitives;
 using Replication.Raft.Primitives;
 using Replication.Storage.Engine;
 using Replication.Storage.Files;

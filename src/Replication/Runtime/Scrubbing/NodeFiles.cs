@@ -1,6 +1,5 @@
 using Microsoft.Extensions.Logging;
 using Replication.Diagnostics;
-using Replication.Errors;
 using Replication.Groups.Shell;
 using Replication.Hosting;
 using Replication.Storage.Files;

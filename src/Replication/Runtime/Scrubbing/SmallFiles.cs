@@ -1,6 +1,5 @@
 using System.Collections.Concurrent;
 using Replication.Cluster.Record;
-using Replication.Errors;
 using Replication.Hosting;
 using Replication.Storage.Encrypting;
 using Replication.Storage.Files;

@@ -1,9 +1,7 @@
 using System.Text;
 using Replication.Encryption;
-using Replication.Errors;
 using Replication.Hosting;
 using Replication.Storage.Caching;
-using Replication.Storage.Files;
 using Replication.Storage.Payloads;
 
 namespace Replication.Storage.Encrypting;

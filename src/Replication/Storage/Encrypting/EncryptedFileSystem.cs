@@ -1,5 +1,4 @@
 using Replication.Hosting;
-using Replication.Storage.Files;
 using Replication.Storage.Identity;
 using Replication.Storage.Payloads;
 

@@ -4,7 +4,6 @@ using Replication.Encryption;
 using Replication.Errors;
 using Replication.Hosting;
 using Replication.StateMachines;
-using Replication.Storage.Files;
 using Replication.Storage.Records;
 
 namespace Replication.Storage.Encrypting;

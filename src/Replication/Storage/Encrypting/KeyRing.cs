@@ -1,6 +1,5 @@
 using System.Security.Cryptography;
 using Replication.Encryption;
-using Replication.Errors;
 using Replication.Hosting;
 using Replication.Storage.Files;
 using Replication.Storage.Identity;

@@ -1,6 +1,4 @@
-using Replication.Errors;
 using Replication.Primitives;
-using Replication.Raft.Primitives;
 using Replication.StateMachines;
 using Replication.Storage.Engine;
 

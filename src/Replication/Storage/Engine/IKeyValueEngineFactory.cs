@@ -1,7 +1,3 @@
-using Replication.Errors;
-using Replication.Storage.Files;
-using Replication.Storage.Records;
-
 namespace Replication.Hosting;
 
 /// <summary>Opens key-value engines of one kind.</summary>

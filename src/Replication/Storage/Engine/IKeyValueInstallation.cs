@@ -1,7 +1,3 @@
-using Replication.Errors;
-using Replication.Primitives;
-using Replication.Raft.Primitives;
-
 namespace Replication.Hosting;
 
 /// <summary>Replaces the contents of an <see cref="IKeyValueEngine"/> with another node's state.</summary>

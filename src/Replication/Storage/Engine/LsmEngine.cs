@@ -1,7 +1,6 @@
 using Replication.Errors;
 using Replication.Hosting;
 using Replication.Primitives;
-using Replication.Raft.Primitives;
 using Replication.StateMachines;
 using Replication.Storage.Compaction;
 using Replication.Storage.Engine.Checkpoints;

@@ -1,9 +1,7 @@
 using Replication.Hosting;
 using Replication.Storage.Caching;
-using Replication.Storage.Files;
 using Replication.Storage.Manifests;
 using Replication.Storage.Migration;
-using Replication.Storage.Records;
 using Replication.Storage.Tables;
 
 namespace Replication.Storage.Engine;

@@ -1,7 +1,6 @@
 using System.Buffers.Binary;
 using Replication.Codecs;
 using Replication.Primitives;
-using Replication.Raft.Primitives;
 using Replication.Storage.Tables;
 
 namespace Replication.Storage.Engine;

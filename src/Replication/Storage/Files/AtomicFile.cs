@@ -1,5 +1,4 @@
 using System.Buffers.Binary;
-using Replication.Errors;
 using Replication.Hosting;
 using Replication.Storage.Records;
 

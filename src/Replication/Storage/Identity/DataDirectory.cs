@@ -1,7 +1,5 @@
-using Replication.Errors;
 using Replication.Raft.Primitives;
 using Replication.Storage.Encrypting;
-using Replication.Storage.Files;
 using Replication.Storage.Identity;
 using Replication.Storage.Records;
 

@@ -1,7 +1,5 @@
-using Replication.Errors;
 using Replication.Hosting;
 using Replication.Raft;
-using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.Storage.Files;
 

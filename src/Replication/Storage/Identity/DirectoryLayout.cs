@@ -1,4 +1,3 @@
-using Replication.Primitives;
 using Replication.Storage.Files;
 
 namespace Replication.Storage.Identity;

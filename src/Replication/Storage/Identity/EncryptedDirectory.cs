@@ -1,8 +1,6 @@
 using Replication.Encryption;
-using Replication.Errors;
 using Replication.Storage.Encrypting;
 using Replication.Storage.Engine;
-using Replication.Storage.Files;
 using Replication.Storage.Identity;
 using Replication.Storage.Records;
 

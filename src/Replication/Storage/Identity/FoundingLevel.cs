@@ -1,5 +1,4 @@
 using Replication.Cluster.Levels;
-using Replication.Errors;
 using Replication.Hosting;
 using Replication.Storage.Files;
 

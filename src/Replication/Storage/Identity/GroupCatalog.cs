@@ -1,6 +1,5 @@
 using Replication.Hosting;
 using Replication.Primitives;
-using Replication.Raft.Primitives;
 using Replication.Storage.Files;
 
 namespace Replication.Storage.Identity;

@@ -1,7 +1,5 @@
 using System.Buffers.Binary;
-using Replication.Errors;
 using Replication.Hosting;
-using Replication.Primitives;
 using Replication.Storage.Files;
 
 namespace Replication.Storage.Identity;

@@ -1,8 +1,4 @@
-using Replication.Errors;
-using Replication.Primitives;
 using Replication.Raft;
-using Replication.Raft.Members;
-using Replication.Raft.Primitives;
 using Replication.Storage.Files;
 using Replication.Storage.Identity;
 using Replication.Storage.Inspection;

@@ -1,9 +1,6 @@
 using System.Globalization;
 using System.Text;
 using Replication.Cluster.Record;
-using Replication.Errors;
-using Replication.Primitives;
-using Replication.Raft.Primitives;
 using Replication.Storage.Files;
 using Replication.Storage.Identity;
 using Replication.Storage.Inspection;

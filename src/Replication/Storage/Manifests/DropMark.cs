@@ -1,6 +1,4 @@
 using System.Buffers.Binary;
-using Replication.Errors;
-using Replication.Raft.Primitives;
 using Replication.Storage.Files;
 using Replication.Storage.Tables;
 

@@ -1,5 +1,3 @@
-using Replication.Primitives;
-using Replication.Raft.Primitives;
 using Replication.Storage.Tables;
 
 namespace Replication.Storage.Manifests;

@@ -1,9 +1,6 @@
 using System.Buffers;
 using MessagePack;
 using Replication.Codecs;
-using Replication.Errors;
-using Replication.Primitives;
-using Replication.Raft.Primitives;
 using Replication.Storage.Files;
 using Replication.Storage.Tables;
 

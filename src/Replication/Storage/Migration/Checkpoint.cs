@@ -1,5 +1,3 @@
-using Replication.Primitives;
-using Replication.Raft.Primitives;
 using Replication.Storage.Engine;
 
 namespace Replication.Storage.Migration;

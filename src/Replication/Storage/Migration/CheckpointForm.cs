@@ -1,7 +1,4 @@
 using System.Buffers.Binary;
-using Replication.Errors;
-using Replication.Primitives;
-using Replication.Raft.Primitives;
 using Replication.Storage.Records;
 
 namespace Replication.Storage.Migration;

@@ -2,7 +2,6 @@ using Replication.Codecs;
 using Replication.Hosting;
 using Replication.Storage.Caching;
 using Replication.Storage.Engine;
-using Replication.Storage.Files;
 using Replication.Storage.Tables;
 
 namespace Replication.Storage.Migration;

@@ -3,7 +3,6 @@ using System.IO.Hashing;
 using Replication.Hosting;
 using Replication.Storage.Caching;
 using Replication.Storage.Engine;
-using Replication.Storage.Files;
 using Replication.Storage.Manifests;
 using Replication.Storage.Tables;
 

@@ -1,6 +1,5 @@
 using System.Buffers.Binary;
 using Replication.Primitives;
-using Replication.Raft.Primitives;
 using Replication.Storage.Engine;
 
 namespace Replication.Storage.Migration;

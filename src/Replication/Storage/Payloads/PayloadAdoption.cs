@@ -1,4 +1,3 @@
-using Replication.Raft.Primitives;
 using Replication.Storage.Tables;
 
 namespace Replication.Storage.Payloads;

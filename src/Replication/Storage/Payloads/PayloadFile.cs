@@ -1,10 +1,7 @@
 using System.IO.Hashing;
-using Replication.Errors;
 using Replication.Hosting;
 using Replication.Storage.Caching;
 using Replication.Storage.Encrypting;
-using Replication.Storage.Files;
-using Replication.Storage.Records;
 using Replication.Storage.Tables;
 
 namespace Replication.Storage.Payloads;

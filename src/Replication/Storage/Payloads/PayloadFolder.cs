@@ -1,7 +1,5 @@
 using Replication.Hosting;
-using Replication.Primitives;
 using Replication.Storage.Files;
-using Replication.Storage.Records;
 using Replication.Storage.Tables;
 
 namespace Replication.Storage.Payloads;

@@ -1,5 +1,4 @@
 using System.Globalization;
-using Replication.Primitives;
 using Replication.Storage.Files;
 
 namespace Replication.Storage.Payloads;

@@ -1,7 +1,5 @@
 using System.Buffers.Binary;
-using Replication.Errors;
 using Replication.Hosting;
-using Replication.Primitives;
 using Replication.Storage.Caching;
 using Replication.Storage.Files;
 using Replication.Storage.Tables;

@@ -1,6 +1,4 @@
-using Replication.Errors;
 using Replication.StateMachines;
-using Replication.Storage.Files;
 
 namespace Replication.Hosting;
 

@@ -1,8 +1,6 @@
 using System.Buffers;
-using Replication.Errors;
 using Replication.Hosting;
 using Replication.StateMachines;
-using Replication.Storage.Files;
 
 namespace Replication.Storage.Records;
 

@@ -1,4 +1,3 @@
-using Replication.Errors;
 using Replication.Hosting;
 
 namespace Replication.Storage.Records;

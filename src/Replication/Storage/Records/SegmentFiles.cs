@@ -1,5 +1,4 @@
 using System.Globalization;
-using Replication.Errors;
 using Replication.Hosting;
 using Replication.Storage.Files;
 

@@ -1,5 +1,4 @@
 using System.Buffers;
-using Replication.Storage.Files;
 using Replication.Storage.Records;
 
 namespace Replication.Hosting;

@@ -1,5 +1,4 @@
 using Replication.Codecs;
-using Replication.Errors;
 using Replication.Storage.Files;
 using Replication.Storage.Tables;
 

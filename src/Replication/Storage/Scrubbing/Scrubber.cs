@@ -1,5 +1,4 @@
 using System.IO.Hashing;
-using Replication.Errors;
 using Replication.Hosting;
 using Replication.Storage.Files;
 using Replication.Storage.Manifests;

@@ -1,4 +1,3 @@
-using Replication.Errors;
 using Replication.Storage.Manifests;
 
 namespace Replication.Storage.Shipping;

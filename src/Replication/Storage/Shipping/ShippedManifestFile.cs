@@ -1,7 +1,4 @@
 using Replication.Hosting;
-using Replication.Raft.Primitives;
-using Replication.Storage.Files;
-using Replication.Storage.Snapshots;
 
 namespace Replication.Storage.Shipping;
 

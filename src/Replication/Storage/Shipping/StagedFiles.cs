@@ -1,6 +1,5 @@
 using System.Globalization;
 using System.Text;
-using Replication.Errors;
 using Replication.Hosting;
 using Replication.Storage.Files;
 using Replication.Storage.Manifests;

@@ -1,7 +1,4 @@
-using Replication.Errors;
-using Replication.Raft.Primitives;
 using Replication.StateMachines;
-using Replication.Storage.Files;
 using Replication.Storage.Snapshots;
 
 namespace Replication.Hosting;

@@ -1,6 +1,5 @@
 using System.Buffers;
 using Replication.Hosting;
-using Replication.Raft.Primitives;
 using Replication.StateMachines;
 using Replication.Storage.Files;
 

@@ -1,7 +1,5 @@
 using System.Buffers.Binary;
 using System.Globalization;
-using Replication.Errors;
-using Replication.Raft.Primitives;
 using Replication.Storage.Records;
 
 namespace Replication.Storage.Snapshots;

@@ -1,8 +1,5 @@
 using System.Buffers.Binary;
-using Replication.Errors;
 using Replication.Hosting;
-using Replication.Raft.Primitives;
-using Replication.Storage.Files;
 
 namespace Replication.Storage.Snapshots;
 

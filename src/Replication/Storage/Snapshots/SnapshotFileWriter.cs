@@ -1,7 +1,5 @@
 using System.Buffers.Binary;
 using Replication.Hosting;
-using Replication.Raft.Primitives;
-using Replication.Storage.Files;
 
 namespace Replication.Storage.Snapshots;
 

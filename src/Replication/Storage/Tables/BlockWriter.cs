@@ -1,7 +1,6 @@
 using System.IO.Hashing;
 using Replication.Hosting;
 using Replication.Storage.Caching;
-using Replication.Storage.Files;
 
 namespace Replication.Storage.Tables;
 

@@ -1,7 +1,4 @@
 using Replication.Hosting;
-using Replication.Kv;
-using Replication.Log;
-using Replication.Primitives;
 
 namespace Replication.Compatibility.Tests.Support.Services;
 

@@ -1,8 +1,5 @@
 using System.Security.Cryptography;
 using Replication.Hosting;
-using Replication.Kv;
-using Replication.Log;
-using Replication.Primitives;
 
 namespace Replication.Compatibility.Tests.Support.Services;
 

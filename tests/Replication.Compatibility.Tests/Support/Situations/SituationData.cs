@@ -1,8 +1,6 @@
 using System.Text;
 using Replication.Compatibility.Tests.Support.Services;
 using Replication.Hosting;
-using Replication.Kv;
-using Replication.Log;
 
 namespace Replication.Compatibility.Tests.Support.Situations;
 

@@ -1,6 +1,5 @@
 using Replication.Geo;
 using Replication.Geo.State;
-using Replication.Testing.Disks;
 using Replication.Testing.Simulation;
 
 namespace Replication.Simulation.Links;

@@ -1,5 +1,4 @@
 using Replication.Geo;
-using Replication.Kv;
 using Replication.Testing.Checkers;
 using Replication.Testing.Simulation;
 using Replication.Testing.Simulation.Pages;

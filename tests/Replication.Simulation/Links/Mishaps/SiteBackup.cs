@@ -7,9 +7,7 @@ using Replication.Raft.Primitives;
 using Replication.Storage.Engine;
 using Replication.Storage.Engine.Checkpoints;
 using Replication.Storage.Engine.States;
-using Replication.Storage.Records;
 using Replication.Storage.Wal;
-using Replication.Testing.Disks;
 using Replication.Testing.Simulation;
 using Replication.Testing.Simulation.Nodes;
 

@@ -1,7 +1,5 @@
 using Replication.Cluster.Standby;
 using Replication.Geo;
-using Replication.Kv;
-using Replication.Raft.Primitives;
 using Replication.Testing.Simulation;
 using Replication.Testing.Simulation.Probes;
 

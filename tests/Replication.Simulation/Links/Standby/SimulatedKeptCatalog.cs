@@ -1,11 +1,9 @@
 using System.Text.Json;
 using Replication.Cluster.Standby;
 using Replication.Cluster.Standby.Shell;
-using Replication.Errors;
 using Replication.Geo;
 using Replication.Geo.Shell;
 using Replication.Geo.State;
-using Replication.Kv;
 using Replication.Testing.Simulation;
 
 namespace Replication.Simulation.Links;

@@ -1,7 +1,4 @@
-using Replication.Kv;
 using Replication.Testing.Checkers;
-using Replication.Testing.Checkers.Geo;
-using Replication.Testing.Histories;
 using Replication.Testing.Simulation.Subjects;
 using Replication.Testing.Simulation.Workloads;
 

@@ -1,8 +1,6 @@
 using Replication.Cluster.Standby;
 using Replication.Geo;
 using Replication.Geo.Shell;
-using Replication.Kv;
-using Replication.Primitives;
 using Replication.Testing.Simulation.Nodes;
 using Replication.Testing.Simulation.Probes;
 

@@ -1,5 +1,4 @@
 using Replication.Testing.Checkers;
-using Replication.Testing.Checkers.Logs;
 using Replication.Testing.Checkers.Replicas;
 using Replication.Testing.Tests.Checkers.Sessions;
 

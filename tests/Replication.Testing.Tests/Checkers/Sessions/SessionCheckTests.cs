@@ -1,6 +1,4 @@
 using Replication.Testing.Checkers;
-using Replication.Testing.Checkers.Sessions;
-using Replication.Testing.Histories;
 using Replication.Testing.Tests.Histories;
 
 namespace Replication.Testing.Tests.Checkers.Sessions;

@@ -1,6 +1,5 @@
 using System.Globalization;
 using Replication.Testing.Checkers;
-using Replication.Testing.Histories;
 
 namespace Replication.Testing.Tests.Checkers.Sessions;
 

@@ -1,7 +1,6 @@
 using System.Globalization;
 using System.Text.RegularExpressions;
 using Replication.Testing.Checkers;
-using Replication.Testing.Histories;
 
 namespace Replication.Testing.Tests.Checkers.Stores;
 

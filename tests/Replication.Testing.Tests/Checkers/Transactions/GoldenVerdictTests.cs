@@ -1,7 +1,5 @@
 using System.Text.Json;
 using Replication.Testing.Checkers;
-using Replication.Testing.Checkers.Transactions;
-using Replication.Testing.Histories;
 
 namespace Replication.Testing.Tests.Checkers.Transactions;
 

@@ -1,6 +1,4 @@
 using Replication.Testing.Checkers;
-using Replication.Testing.Checkers.Transactions;
-using Replication.Testing.Histories;
 
 namespace Replication.Testing.Tests.Checkers.Transactions;
 

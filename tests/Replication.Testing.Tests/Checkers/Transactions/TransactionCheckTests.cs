@@ -1,6 +1,4 @@
 using Replication.Testing.Checkers;
-using Replication.Testing.Checkers.Transactions;
-using Replication.Testing.Histories;
 using Replication.Testing.Tests.Checkers.Sessions;
 using Replication.Testing.Tests.Histories;
 

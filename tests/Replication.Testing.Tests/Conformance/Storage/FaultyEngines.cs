@@ -1,9 +1,4 @@
 using Replication.Hosting;
-using Replication.Primitives;
-using Replication.Raft.Primitives;
-using Replication.Storage.Engine;
-using Replication.Storage.Files;
-using Replication.Storage.Records;
 
 namespace Replication.Testing.Tests.Conformance.Storage;
 

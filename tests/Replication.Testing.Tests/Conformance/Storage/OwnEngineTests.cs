@@ -1,5 +1,4 @@
 using Replication.Testing.Conformance;
-using Replication.Testing.Conformance.Engine;
 
 namespace Replication.Testing.Tests.Conformance.Storage;
 

@@ -1,8 +1,6 @@
 using Replication.Hosting;
 using Replication.StateMachines;
-using Replication.Storage.Files;
 using Replication.Testing.Conformance;
-using Replication.Testing.Conformance.Snapshots;
 
 namespace Replication.Testing.Tests.Conformance.Storage;
 

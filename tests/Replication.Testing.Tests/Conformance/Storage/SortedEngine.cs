@@ -1,11 +1,6 @@
 using System.Collections.Immutable;
 using Replication.Hosting;
-using Replication.Primitives;
-using Replication.Raft.Primitives;
 using Replication.StateMachines;
-using Replication.Storage.Engine;
-using Replication.Storage.Files;
-using Replication.Storage.Records;
 
 namespace Replication.Testing.Tests.Conformance.Storage;
 

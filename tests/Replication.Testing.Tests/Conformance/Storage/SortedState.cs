@@ -1,8 +1,5 @@
 using System.Collections.Immutable;
 using Replication.Hosting;
-using Replication.Primitives;
-using Replication.Raft.Primitives;
-using Replication.Storage.Engine;
 
 namespace Replication.Testing.Tests.Conformance.Storage;
 

@@ -1,8 +1,6 @@
 using System.Buffers.Binary;
 using System.IO.Hashing;
-using Replication.Errors;
 using Replication.Hosting;
-using Replication.Storage.Files;
 
 namespace Replication.Testing.Tests.Conformance.Storage;
 

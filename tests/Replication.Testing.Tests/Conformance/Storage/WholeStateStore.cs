@@ -1,9 +1,7 @@
 using System.Buffers;
 using System.Text;
 using Replication.Hosting;
-using Replication.Raft.Primitives;
 using Replication.StateMachines;
-using Replication.Storage.Snapshots;
 
 namespace Replication.Testing.Tests.Conformance.Storage;
 

@@ -1,8 +1,6 @@
 using Replication.Backup;
 using Replication.Backup.Scheduling;
 using Replication.Hosting;
-using Replication.Storage.Files;
-using Replication.Storage.Identity;
 
 namespace Replication.Tests.Backup.Scheduling;
 

@@ -2,7 +2,6 @@ using Replication.Backup;
 using Replication.Backup.Format;
 using Replication.Backup.Pruning;
 using Replication.Backup.Scheduling;
-using Replication.Encryption;
 using Replication.Hosting;
 using Replication.Storage.Files;
 using Replication.Tests.Geo;

@@ -2,7 +2,6 @@ using Replication.Backup.Creating;
 using Replication.Backup.Format;
 using Replication.Backup.Scheduling;
 using Replication.Encryption;
-using Replication.Errors;
 
 namespace Replication.Tests.Backup.Scheduling;
 

@@ -1,7 +1,6 @@
 using Replication.Backup;
 using Replication.Backup.Format;
 using Replication.Hosting;
-using Replication.Storage.Files;
 using Replication.Tests.Geo;
 
 namespace Replication.Tests.Backup.Scheduling;

@@ -1,9 +1,7 @@
 using System.IO.Compression;
 using Replication.Backup;
 using Replication.Backup.Creating;
-using Replication.Errors;
 using Replication.Hosting;
-using Replication.Storage.Files;
 
 namespace Replication.Tests.Backup.Scheduling;
 

@@ -2,7 +2,6 @@ using Replication.Backup;
 using Replication.Backup.Format;
 using Replication.Backup.Pruning;
 using Replication.Kv.History;
-using Replication.Primitives;
 
 namespace Replication.Tests.Backup.Scheduling;
 

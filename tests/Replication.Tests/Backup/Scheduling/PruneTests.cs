@@ -1,6 +1,5 @@
 using Replication.Backup;
 using Replication.Backup.Format;
-using Replication.Encryption;
 using Replication.Hosting;
 
 namespace Replication.Tests.Backup.Scheduling;

@@ -3,9 +3,6 @@ using Replication.Backup;
 using Replication.Backup.Scheduling;
 using Replication.Encryption;
 using Replication.Hosting;
-using Replication.Storage.Files;
-using Replication.Storage.Identity;
-using Replication.Storage.Inspection;
 
 namespace Replication.Tests.Backup.Scheduling;
 

@@ -1,7 +1,5 @@
 using Replication.Geo;
 using Replication.Geo.State;
-using Replication.Kv;
-using Replication.Primitives;
 using Replication.Testing.Conformance.Stores;
 using static Replication.TxnOperation;
 using static Replication.TestSupport.TestCluster;

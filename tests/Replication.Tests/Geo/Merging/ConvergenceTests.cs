@@ -1,7 +1,6 @@
 using System.Globalization;
 using Replication.Geo.Merging;
 using Replication.Geo.State;
-using Replication.Kv;
 using Replication.Tests.StateMachines;
 
 namespace Replication.Tests.Geo.Merging;

@@ -1,7 +1,6 @@
 using Replication.Geo;
 using Replication.Geo.Merging;
 using Replication.Geo.State;
-using Replication.Kv;
 using Replication.Tests.StateMachines;
 using static Replication.TxnOperation;
 using static Replication.Tests.Geo.Merging.MergeReplica;

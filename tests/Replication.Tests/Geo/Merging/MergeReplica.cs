@@ -1,7 +1,6 @@
 using Replication.Geo;
 using Replication.Geo.Merging;
 using Replication.Geo.State;
-using Replication.Kv;
 using Replication.Kv.History;
 using Replication.Kv.Machine;
 using Replication.Kv.Transactions;

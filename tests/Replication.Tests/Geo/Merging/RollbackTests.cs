@@ -2,7 +2,6 @@ using Replication.Geo.Merging;
 using Replication.Hosting;
 using Replication.Storage.Engine;
 using Replication.Storage.Engine.Snapshots;
-using Replication.Storage.Files;
 using Replication.Testing.Conformance.Stores;
 using static Replication.TxnOperation;
 using static Replication.Tests.Geo.Merging.ActiveActiveTests;

@@ -2,10 +2,7 @@ using Replication.CrashImages.Exploring;
 using Replication.Hosting;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
-using Replication.Storage.Files;
-using Replication.Storage.Records;
 using Replication.Storage.Wal;
-using Replication.Testing.Disks;
 using Replication.Testing.Simulation;
 
 namespace Replication.Tests.Groups.SharedLogs;

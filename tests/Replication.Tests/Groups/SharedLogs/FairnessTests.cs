@@ -1,6 +1,5 @@
 using Replication.Groups;
 using Replication.Hosting;
-using Replication.Storage.Files;
 
 namespace Replication.Tests.Groups.SharedLogs;
 

@@ -2,7 +2,6 @@ using System.Globalization;
 using Replication.CrashImages.Exploring;
 using Replication.Groups.Persistence;
 using Replication.Storage.Wal;
-using Replication.Testing.Disks;
 using Replication.Testing.Simulation;
 
 namespace Replication.Tests.Groups.SharedLogs;

@@ -1,20 +1,14 @@
 using System.Text;
 using Microsoft.Extensions.Logging.Abstractions;
 using Replication.Diagnostics;
-using Replication.Errors;
 using Replication.Groups;
 using Replication.Groups.Persistence;
 using Replication.Groups.Scheduling;
 using Replication.Groups.Shell;
 using Replication.Hosting;
-using Replication.Primitives;
 using Replication.Raft;
-using Replication.Raft.Members;
 using Replication.Raft.Primitives;
-using Replication.Storage.Files;
-using Replication.Storage.Records;
 using Replication.Storage.Wal;
-using Replication.Transport.InMemory;
 
 namespace Replication.Tests.Groups.SharedLogs;
 

@@ -1,9 +1,7 @@
 using Replication.CrashImages.Exploring;
 using Replication.Hosting;
-using Replication.Storage.Files;
 using Replication.Storage.Shipping;
 using Replication.Storage.Tables;
-using Replication.Testing.Disks;
 using Replication.Testing.Simulation;
 
 namespace Replication.Tests.Groups.Snapshots;

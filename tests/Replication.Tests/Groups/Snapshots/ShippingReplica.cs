@@ -1,13 +1,9 @@
 using Replication.Groups.Snapshots;
 using Replication.Hosting;
-using Replication.Primitives;
-using Replication.Raft.Primitives;
 using Replication.StateMachines;
 using Replication.Storage.Engine;
 using Replication.Storage.Engine.States;
-using Replication.Storage.Records;
 using Replication.Storage.Tables;
-using Replication.Testing.Disks;
 using Replication.Testing.Simulation;
 
 namespace Replication.Tests.Groups.Snapshots;

@@ -1,9 +1,6 @@
 using Replication.CrashImages.Exploring;
 using Replication.Groups.Snapshots;
 using Replication.Hosting;
-using Replication.Raft.Primitives;
-using Replication.Storage.Files;
-using Replication.Testing.Disks;
 using Replication.Testing.Simulation;
 
 namespace Replication.Tests.Groups.Snapshots;

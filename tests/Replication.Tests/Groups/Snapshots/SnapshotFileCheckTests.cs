@@ -1,9 +1,5 @@
-using Replication.Errors;
 using Replication.Groups.Snapshots;
 using Replication.Hosting;
-using Replication.Raft.Primitives;
-using Replication.Storage.Files;
-using Replication.Storage.Snapshots;
 
 namespace Replication.Tests.Groups.Snapshots;
 

@@ -1,9 +1,7 @@
 using Replication.Groups.Snapshots;
 using Replication.Hosting;
 using Replication.Raft;
-using Replication.Raft.Members;
 using Replication.Raft.Primitives;
-using Replication.Storage.Files;
 
 namespace Replication.Tests.Groups.Snapshots;
 

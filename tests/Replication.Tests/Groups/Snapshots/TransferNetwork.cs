@@ -1,7 +1,6 @@
 using Replication.Groups.Snapshots;
 using Replication.Hosting;
 using Replication.Raft.Primitives;
-using Replication.Storage.Files;
 using Replication.Transport;
 
 namespace Replication.Tests.Groups.Snapshots;

@@ -3,13 +3,9 @@ using Replication.Diagnostics;
 using Replication.Groups.Scheduling;
 using Replication.Groups.Snapshots;
 using Replication.Hosting;
-using Replication.Primitives;
 using Replication.Raft.Primitives;
 using Replication.StateMachines;
-using Replication.Storage.Files;
-using Replication.Storage.Identity;
 using Replication.Storage.Manifests;
-using Replication.Storage.Snapshots;
 using Replication.Transport;
 
 namespace Replication.Tests.Groups.Snapshots;

@@ -1,12 +1,10 @@
 using Replication.Hosting;
-using Replication.Kv;
 using Replication.Kv.EtcdMode;
 using Replication.Kv.History;
 using Replication.Kv.Machine;
 using Replication.Kv.Transactions;
 using Replication.StateMachines;
 using Replication.Storage.Engine;
-using Replication.Storage.Files;
 using Replication.Storage.Tables;
 using Replication.Tests.StateMachines;
 using Replication.Tests.Storage.Engine;

@@ -1,5 +1,4 @@
 using System.Collections.Immutable;
-using Replication.Kv;
 using Replication.Kv.EtcdMode;
 using Replication.Testing.Simulation.Randomness;
 using static Replication.Tests.StateMachines.TestReplica;

@@ -1,4 +1,3 @@
-using Replication.Kv;
 using Replication.Kv.EtcdMode;
 using Replication.Kv.EtcdMode.Shell;
 using Replication.Testing.Conformance.Stores;

@@ -1,8 +1,6 @@
 using Replication.Backup;
-using Replication.Errors;
 using Replication.Geo;
 using Replication.Hosting;
-using Replication.Kv;
 using Replication.Kv.EtcdMode;
 using Replication.Testing.Conformance.Stores;
 using Replication.Tests.Backup;

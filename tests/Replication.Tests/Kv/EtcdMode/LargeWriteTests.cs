@@ -1,5 +1,4 @@
 using System.Runtime.InteropServices;
-using Replication.Kv;
 using Replication.Kv.EtcdMode;
 using Replication.Kv.History;
 using Replication.Kv.Machine;

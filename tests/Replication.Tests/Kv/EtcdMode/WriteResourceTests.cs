@@ -1,12 +1,9 @@
 using Replication.Hosting;
-using Replication.Kv;
 using Replication.Kv.EtcdMode;
 using Replication.Kv.Machine;
 using Replication.Storage.Caching;
 using Replication.Storage.Engine;
 using Replication.Storage.Engine.Spilling;
-using Replication.Storage.Files;
-using Replication.Storage.Records;
 using Replication.Tests.StateMachines;
 using Replication.Tests.Storage.Engine;
 

@@ -1,5 +1,4 @@
 using System.IO.Compression;
-using Replication.Kv;
 using Replication.Tests.Backup;
 using static Replication.Tests.Kv.Indexes.IndexClusterTests;
 using static Replication.Tests.Kv.Indexes.IndexModel;

@@ -1,8 +1,6 @@
-using Replication.Errors;
 using Replication.Geo;
 using Replication.Geo.State;
 using Replication.Hosting;
-using Replication.Kv;
 using Replication.Tests.Geo;
 using Replication.Tests.Kv.Revisions;
 using static Replication.Tests.Kv.Indexes.IndexModel;

@@ -3,7 +3,6 @@ using System.Globalization;
 using System.Text;
 using System.Text.Json;
 using Replication.Indexing;
-using Replication.Kv;
 using Replication.Kv.History;
 using Replication.Kv.Indexes;
 using static Replication.IndexMemberType;

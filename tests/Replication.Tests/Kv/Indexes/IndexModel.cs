@@ -1,6 +1,5 @@
 using System.Text.Json;
 using Replication.Indexing;
-using Replication.Kv;
 using static Replication.TestSupport.TestCluster;
 
 namespace Replication.Tests.Kv.Indexes;

@@ -2,7 +2,6 @@ using System.Globalization;
 using Replication.Geo;
 using Replication.Geo.State;
 using Replication.Indexing;
-using Replication.Kv;
 using Replication.Kv.History;
 using Replication.Kv.Indexes;
 using Replication.Kv.Machine;

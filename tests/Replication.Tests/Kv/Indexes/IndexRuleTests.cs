@@ -4,7 +4,6 @@ using System.Text;
 using System.Text.Json;
 using Replication.Geo;
 using Replication.Indexing;
-using Replication.Kv;
 using Replication.Kv.History;
 using Replication.Kv.Indexes;
 using Replication.Tests.Geo;

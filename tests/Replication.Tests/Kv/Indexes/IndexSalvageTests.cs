@@ -1,4 +1,3 @@
-using Replication.Kv;
 using Replication.Salvage;
 using Replication.Tests.Salvage;
 using static Replication.Tests.Kv.Indexes.IndexClusterTests;

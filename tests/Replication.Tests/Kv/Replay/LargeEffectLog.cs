@@ -1,6 +1,5 @@
 using System.Text;
 using Replication.Codecs;
-using Replication.Kv;
 using Replication.Kv.EtcdMode;
 using Replication.Kv.Machine;
 using Replication.Kv.Transactions;

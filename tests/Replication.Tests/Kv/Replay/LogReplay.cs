@@ -3,13 +3,9 @@ using System.Security.Cryptography;
 using Replication.Hosting;
 using Replication.Kv.History;
 using Replication.Kv.Machine;
-using Replication.Primitives;
-using Replication.Raft.Primitives;
 using Replication.StateMachines;
 using Replication.Storage.Engine;
 using Replication.Storage.Engine.States;
-using Replication.Storage.Files;
-using Replication.Storage.Records;
 
 namespace Replication.Tests.Kv.Replay;
 

@@ -1,4 +1,3 @@
-using Replication.Kv;
 using Replication.Testing.Conformance.Stores;
 using static Replication.TxnOperation;
 using static Replication.Testing.Conformance.Stores.StoreSteps;

@@ -1,6 +1,4 @@
 using Replication.Hosting;
-using Replication.Kv;
-using Replication.Primitives;
 using Replication.Testing.Conformance.Stores;
 using static Replication.TxnOperation;
 using static Replication.Testing.Conformance.Stores.StoreSteps;

@@ -1,13 +1,10 @@
 using Replication.Hosting;
-using Replication.Kv;
 using Replication.Kv.History;
 using Replication.Kv.Machine;
 using Replication.Kv.Shell;
 using Replication.Storage.Engine;
 using Replication.Storage.Engine.Snapshots;
-using Replication.Storage.Files;
 using Replication.Storage.Manifests;
-using Replication.Storage.Records;
 using Replication.Storage.Tables;
 using Replication.Tests.StateMachines;
 using Replication.Tests.Storage.Engine;

@@ -1,7 +1,5 @@
 using System.Globalization;
 using Replication.Hosting;
-using Replication.Kv;
-using Replication.Raft.Primitives;
 using Replication.Testing.Conformance;
 using Replication.Testing.Conformance.Stores;
 using Replication.Testing.Simulation.Randomness;

@@ -1,7 +1,6 @@
 using System.Runtime.InteropServices;
 using Replication.Geo.State;
 using Replication.Hosting;
-using Replication.Kv;
 using Replication.Kv.History;
 using Replication.Kv.Leases;
 using Replication.Kv.Links;
@@ -12,8 +11,6 @@ using Replication.StateMachines;
 using Replication.Storage.Engine;
 using Replication.Storage.Engine.Snapshots;
 using Replication.Storage.Engine.Spilling;
-using Replication.Storage.Files;
-using Replication.Storage.Records;
 using Replication.Tests.StateMachines;
 using static Replication.Testing.Conformance.Stores.StoreSteps;
 

@@ -1,13 +1,10 @@
 using Replication.Hosting;
-using Replication.Kv;
 using Replication.Kv.History;
 using Replication.Kv.Leases;
 using Replication.Kv.Machine;
 using Replication.Kv.Shell;
 using Replication.Storage.Engine;
 using Replication.Storage.Engine.Snapshots;
-using Replication.Storage.Files;
-using Replication.Storage.Inspection;
 using Replication.Testing.Conformance.Stores;
 using Replication.Tests.Backup;
 using Replication.Tests.Geo;

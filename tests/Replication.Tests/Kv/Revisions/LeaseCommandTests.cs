@@ -1,6 +1,5 @@
 using Replication.Backup.Format;
 using Replication.Geo.State;
-using Replication.Kv;
 using Replication.Kv.History;
 using Replication.Kv.Leases;
 using Replication.Kv.Machine;

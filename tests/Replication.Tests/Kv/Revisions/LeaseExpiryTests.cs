@@ -1,6 +1,5 @@
 using System.Diagnostics;
 using Replication.Hosting;
-using Replication.Kv;
 using Replication.Testing.Conformance.Stores;
 using static Replication.TxnOperation;
 using static Replication.Testing.Conformance.Stores.StoreSteps;

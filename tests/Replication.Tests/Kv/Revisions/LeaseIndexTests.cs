@@ -1,6 +1,5 @@
 using Microsoft.Extensions.Time.Testing;
 using Replication.Hosting;
-using Replication.Kv;
 using Replication.Kv.History;
 using Replication.Kv.Leases;
 using Replication.Kv.Machine;
@@ -8,8 +7,6 @@ using Replication.Kv.Transactions;
 using Replication.Raft.Primitives;
 using Replication.Storage.Engine;
 using Replication.Storage.Engine.Snapshots;
-using Replication.Storage.Files;
-using Replication.Storage.Records;
 using Replication.Storage.Tables;
 using Replication.Testing.Conformance.Stores;
 using Replication.Tests.StateMachines;

@@ -1,5 +1,4 @@
 using Replication.Geo.Merging;
-using Replication.Kv;
 using Replication.Kv.History;
 using Replication.Testing.Conformance.Stores;
 using static Replication.TxnOperation;

@@ -1,5 +1,3 @@
-using Replication.Kv;
-
 namespace Replication.Tests.Kv.Revisions;
 
 public sealed class ParserPropertyTests

@@ -1,9 +1,5 @@
-using Replication.Errors;
 using Replication.Hosting;
-using Replication.Kv;
 using Replication.Kv.History;
-using Replication.Primitives;
-using Replication.Storage.Inspection;
 using Replication.Testing.Conformance.Stores;
 using static Replication.TxnOperation;
 using static Replication.Testing.Conformance.Stores.StoreSteps;

@@ -1,11 +1,5 @@
 using Replication.Hosting;
-using Replication.Kv;
-using Replication.Primitives;
-using Replication.Raft.Primitives;
 using Replication.StateMachines;
-using Replication.Storage.Engine;
-using Replication.Storage.Files;
-using Replication.Storage.Records;
 using Replication.Testing.Conformance.Stores;
 using Replication.Tests.Hosting;
 using static Replication.TxnOperation;

@@ -1,7 +1,6 @@
 using Replication.Geo;
 using Replication.Geo.State;
 using Replication.Hosting;
-using Replication.Kv;
 using Replication.Kv.History;
 using Replication.Kv.Importing;
 using Replication.Kv.Machine;
@@ -9,8 +8,6 @@ using Replication.Kv.Transactions;
 using Replication.Storage.Engine;
 using Replication.Storage.Engine.Snapshots;
 using Replication.Storage.Engine.Spilling;
-using Replication.Storage.Files;
-using Replication.Storage.Records;
 using Replication.Tests.StateMachines;
 using Replication.Tests.Storage.Engine;
 

@@ -1,5 +1,4 @@
 using Replication.Hosting;
-using Replication.Kv;
 using static Replication.TestSupport.TestCluster;
 
 namespace Replication.Tests.Kv.Revisions;

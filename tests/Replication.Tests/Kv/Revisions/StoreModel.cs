@@ -1,6 +1,5 @@
 using System.Collections.Immutable;
 using System.IO.Hashing;
-using Replication.Kv;
 using static Replication.TestSupport.TestCluster;
 
 namespace Replication.Tests.Kv.Revisions;

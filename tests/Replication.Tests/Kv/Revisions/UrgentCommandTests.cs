@@ -1,6 +1,5 @@
 using Replication.Kv.Duties;
 using Replication.Kv.Machine;
-using Replication.Log;
 using Replication.Log.Links;
 using Replication.Log.Machine;
 

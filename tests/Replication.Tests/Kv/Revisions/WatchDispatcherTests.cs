@@ -1,5 +1,4 @@
 using Replication.Groups.Resources;
-using Replication.Kv;
 using Replication.Kv.Watching;
 using Replication.Testing.Conformance.Stores;
 using static Replication.TxnOperation;

@@ -1,7 +1,5 @@
-using Replication.Kv;
 using Replication.Kv.History;
 using Replication.Kv.Machine;
-using Replication.Kv.Transactions;
 using static Replication.TxnOperation;
 using static Replication.Testing.Conformance.Stores.StoreSteps;
 

@@ -1,4 +1,3 @@
-using Replication.Kv;
 using Replication.Testing.Simulation.Randomness;
 using Replication.Tests.Kv.Revisions;
 using static Replication.TxnOperation;

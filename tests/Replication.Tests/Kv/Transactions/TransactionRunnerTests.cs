@@ -1,10 +1,8 @@
 using Replication.Geo;
 using Replication.Geo.Merging;
 using Replication.Geo.State;
-using Replication.Kv;
 using Replication.Kv.Machine;
 using Replication.Kv.Transactions;
-using Replication.Raft.Primitives;
 using Replication.Storage.Engine.Snapshots;
 using static Replication.TxnOperation;
 using static Replication.Testing.Conformance.Stores.StoreSteps;

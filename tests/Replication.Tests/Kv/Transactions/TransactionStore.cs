@@ -1,5 +1,4 @@
 using Replication.Geo.State;
-using Replication.Kv;
 using Replication.Kv.History;
 using Replication.Kv.Machine;
 using Replication.Kv.Transactions;

@@ -2,7 +2,6 @@ using System.Diagnostics.Metrics;
 using Replication.Cluster.Placement;
 using Replication.Diagnostics;
 using Replication.Raft;
-using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.Transport;
 

@@ -1,7 +1,6 @@
 using MessagePack;
 using Replication.Cluster.Placement;
 using Replication.Cluster.Placement.Planning;
-using Replication.Errors;
 
 namespace Replication.Tests.Placement.Stepped;
 

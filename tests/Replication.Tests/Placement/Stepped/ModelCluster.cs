@@ -4,7 +4,6 @@ using Replication.Cluster.Placement.Planning;
 using Replication.Diagnostics;
 using Replication.Primitives;
 using Replication.Raft;
-using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.Transport;
 

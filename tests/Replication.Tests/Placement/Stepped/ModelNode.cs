@@ -1,12 +1,9 @@
 using Replication.Cluster.Nodes;
 using Replication.Cluster.Placement;
 using Replication.Diagnostics;
-using Replication.Groups;
 using Replication.Groups.Proposals;
 using Replication.Hosting;
-using Replication.Primitives;
 using Replication.Raft.Primitives;
-using Replication.Storage.Identity;
 using Replication.Transport;
 
 namespace Replication.Tests.Placement.Stepped;

@@ -2,9 +2,7 @@ using MessagePack;
 using Replication.Cluster.Levels;
 using Replication.Cluster.Nodes;
 using Replication.Cluster.Placement;
-using Replication.Errors;
 using Replication.Raft;
-using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 
 namespace Replication.Tests.Placement.Stepped;

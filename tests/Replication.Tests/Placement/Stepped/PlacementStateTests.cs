@@ -1,10 +1,7 @@
 using MessagePack;
 using Replication.Cluster.Placement;
 using Replication.Cluster.Placement.Planning;
-using Replication.Errors;
-using Replication.Primitives;
 using Replication.Raft;
-using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 
 namespace Replication.Tests.Placement.Stepped;

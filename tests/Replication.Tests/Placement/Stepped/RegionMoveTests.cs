@@ -1,7 +1,6 @@
 using Replication.Cluster.Placement;
 using Replication.Cluster.Placement.Planning;
 using Replication.Raft.Primitives;
-using Replication.Raft.Quorums;
 
 namespace Replication.Tests.Placement.Stepped;
 

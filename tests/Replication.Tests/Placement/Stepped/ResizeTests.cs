@@ -4,7 +4,6 @@ using Replication.Cluster.Placement;
 using Replication.Cluster.Placement.Planning;
 using Replication.Primitives;
 using Replication.Raft;
-using Replication.Raft.Members;
 
 namespace Replication.Tests.Placement.Stepped;
 

@@ -1,8 +1,6 @@
 using Replication.Cluster.Nodes;
 using Replication.Cluster.Placement;
-using Replication.Groups;
 using Replication.Hosting;
-using Replication.Primitives;
 using Replication.Raft;
 using Replication.Raft.Primitives;
 

@@ -1,7 +1,6 @@
 using Replication.Hosting;
 using Replication.Storage.Caching;
 using Replication.Storage.Compaction;
-using Replication.Storage.Files;
 using Replication.Storage.Manifests;
 using Replication.Storage.Tables;
 using static Replication.Tests.Storage.Tables.TestRows;

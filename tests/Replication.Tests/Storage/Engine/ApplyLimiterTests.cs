@@ -2,7 +2,6 @@ using Replication.Groups.Applying;
 using Replication.Hosting;
 using Replication.Storage.Engine.Spilling;
 using Replication.Storage.Engine.Spilling.Shell;
-using Replication.Storage.Files;
 using Replication.Tests.Storage.Engine.Model;
 
 namespace Replication.Tests.Storage.Engine;

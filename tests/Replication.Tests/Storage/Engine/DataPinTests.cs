@@ -1,9 +1,7 @@
 using System.Security.Cryptography;
 using Replication.Hosting;
-using Replication.Primitives;
 using Replication.Storage.Engine;
 using Replication.Storage.Engine.Snapshots;
-using Replication.Storage.Files;
 using Replication.Storage.Tables;
 using Replication.Testing.Conformance.Engine;
 

@@ -2,7 +2,6 @@ using Replication.Hosting;
 using Replication.Storage.Caching;
 using Replication.Storage.Engine;
 using Replication.Storage.Engine.Snapshots;
-using Replication.Storage.Files;
 using Replication.Storage.Manifests;
 using Replication.Storage.Memtables;
 using Replication.Storage.Tables;

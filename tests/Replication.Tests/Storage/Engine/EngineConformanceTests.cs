@@ -1,9 +1,7 @@
 using Replication.Hosting;
 using Replication.Storage.Engine;
-using Replication.Storage.Records;
 using Replication.Storage.Tables;
 using Replication.Testing.Conformance;
-using Replication.Testing.Conformance.Engine;
 
 namespace Replication.Tests.Storage.Engine;
 

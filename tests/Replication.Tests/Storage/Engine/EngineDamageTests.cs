@@ -1,4 +1,3 @@
-using Replication.Errors;
 using Replication.Fuzz;
 using Replication.Hosting;
 using Replication.Storage.Engine;

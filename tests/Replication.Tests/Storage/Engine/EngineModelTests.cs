@@ -5,7 +5,6 @@ using Replication.StateMachines;
 using Replication.Storage.Caching;
 using Replication.Storage.Engine;
 using Replication.Storage.Engine.Snapshots;
-using Replication.Storage.Files;
 using Replication.Storage.Tables;
 using Replication.Tests.Storage.Engine.Model;
 

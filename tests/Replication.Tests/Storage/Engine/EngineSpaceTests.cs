@@ -2,7 +2,6 @@ using Replication.Hosting;
 using Replication.StateMachines;
 using Replication.Storage.Compaction;
 using Replication.Storage.Engine;
-using Replication.Storage.Files;
 using Replication.Storage.Manifests;
 using Replication.Storage.Tables;
 using Replication.Testing.Conformance;

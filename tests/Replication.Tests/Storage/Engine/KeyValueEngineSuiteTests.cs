@@ -1,14 +1,8 @@
-using Replication.Errors;
 using Replication.Hosting;
-using Replication.Primitives;
-using Replication.Raft.Primitives;
 using Replication.StateMachines;
 using Replication.Storage.Engine;
-using Replication.Storage.Files;
-using Replication.Storage.Records;
 using Replication.Storage.Tables;
 using Replication.Testing.Conformance;
-using Replication.Testing.Conformance.Engine;
 
 namespace Replication.Tests.Storage.Engine;
 

@@ -1,5 +1,4 @@
 using Replication.Hosting;
-using Replication.Storage.Files;
 using Replication.Storage.Migration;
 using Replication.Tests.StateMachines;
 

@@ -1,6 +1,4 @@
 using Replication.Hosting;
-using Replication.Storage.Files;
-using Replication.Testing.Disks;
 using Replication.Testing.Simulation;
 
 namespace Replication.Tests.Storage.Files;

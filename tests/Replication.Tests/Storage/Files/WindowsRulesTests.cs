@@ -1,8 +1,6 @@
 using System.Runtime.CompilerServices;
-using Replication.Errors;
 using Replication.Hosting;
 using Replication.Storage.Files;
-using Replication.Testing.Disks;
 using Replication.Testing.Simulation;
 
 namespace Replication.Tests.Storage.Files;

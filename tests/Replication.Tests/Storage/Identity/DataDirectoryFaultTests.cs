@@ -1,9 +1,6 @@
-using Replication.Errors;
 using Replication.Hosting;
 using Replication.Raft.Primitives;
-using Replication.Storage.Files;
 using Replication.Storage.Identity;
-using Replication.Testing.Disks;
 using Replication.Testing.Simulation;
 
 namespace Replication.Tests.Storage.Identity;

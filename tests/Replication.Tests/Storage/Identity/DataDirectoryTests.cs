@@ -1,4 +1,3 @@
-using Replication.Errors;
 using Replication.Hosting;
 using Replication.Raft.Primitives;
 using Replication.Storage.Files;

@@ -1,12 +1,9 @@
 using Replication.Groups.Moving;
 using Replication.Hosting;
-using Replication.Primitives;
 using Replication.Raft;
-using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.Storage.Files;
 using Replication.Storage.Identity;
-using Replication.Storage.Records;
 using Replication.Storage.Wal;
 
 namespace Replication.Tests.Storage.Identity;

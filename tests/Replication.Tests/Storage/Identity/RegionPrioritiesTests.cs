@@ -1,5 +1,4 @@
 using Replication.Hosting;
-using Replication.Storage.Identity;
 using static Replication.TestSupport.TestCluster;
 
 namespace Replication.Tests.Storage.Identity;

@@ -1,10 +1,6 @@
-using Replication.Errors;
 using Replication.Hosting;
-using Replication.Primitives;
 using Replication.Raft.Primitives;
-using Replication.Storage.Files;
 using Replication.Storage.Identity;
-using Replication.Storage.Inspection;
 using Replication.Storage.Migration;
 using static Replication.TestSupport.TestCluster;
 

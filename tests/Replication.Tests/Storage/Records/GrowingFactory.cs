@@ -1,6 +1,4 @@
 using Replication.Hosting;
-using Replication.Storage.Files;
-using Replication.Storage.Records;
 
 namespace Replication.Tests.Storage.Records;
 

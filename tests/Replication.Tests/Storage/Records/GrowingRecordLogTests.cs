@@ -1,6 +1,4 @@
 using Replication.Hosting;
-using Replication.Storage.Files;
-using Replication.Storage.Records;
 using Replication.Testing.Conformance;
 using Replication.Testing.Conformance.Records;
 

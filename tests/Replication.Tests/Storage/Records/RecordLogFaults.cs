@@ -1,8 +1,6 @@
-using Replication.Errors;
 using Replication.Hosting;
 using Replication.Storage.Records;
 using Replication.Testing.Conformance.Records;
-using Replication.Testing.Disks;
 using Replication.Testing.Simulation;
 
 namespace Replication.Tests.Storage.Records;

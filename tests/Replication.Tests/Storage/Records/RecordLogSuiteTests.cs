@@ -1,10 +1,6 @@
-using Replication.Errors;
 using Replication.Hosting;
 using Replication.StateMachines;
-using Replication.Storage.Files;
-using Replication.Storage.Records;
 using Replication.Testing.Conformance;
-using Replication.Testing.Conformance.Records;
 
 namespace Replication.Tests.Storage.Records;
 

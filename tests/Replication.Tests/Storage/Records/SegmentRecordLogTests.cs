@@ -1,7 +1,5 @@
 using Replication.Hosting;
-using Replication.Storage.Records;
 using Replication.Testing.Conformance;
-using Replication.Testing.Conformance.Records;
 
 namespace Replication.Tests.Storage.Records;
 

@@ -1,13 +1,8 @@
 using System.Buffers;
 using Replication.CrashImages.Exploring;
-using Replication.Errors;
 using Replication.Hosting;
-using Replication.Primitives;
-using Replication.Raft.Primitives;
 using Replication.StateMachines;
-using Replication.Storage.Files;
 using Replication.Storage.Snapshots;
-using Replication.Testing.Disks;
 using Replication.Testing.Simulation;
 using Replication.Tests.StateMachines;
 

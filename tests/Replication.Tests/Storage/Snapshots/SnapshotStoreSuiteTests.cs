@@ -1,11 +1,8 @@
 using System.Buffers;
 using Replication.Hosting;
-using Replication.Raft.Primitives;
 using Replication.StateMachines;
-using Replication.Storage.Files;
 using Replication.Storage.Snapshots;
 using Replication.Testing.Conformance;
-using Replication.Testing.Conformance.Snapshots;
 
 namespace Replication.Tests.Storage.Snapshots;
 

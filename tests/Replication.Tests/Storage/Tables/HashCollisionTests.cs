@@ -1,6 +1,5 @@
 using Replication.Hosting;
 using Replication.Storage.Caching;
-using Replication.Storage.Files;
 using Replication.Storage.Memtables;
 using Replication.Storage.Tables;
 using static Replication.Tests.Storage.Tables.TestRows;

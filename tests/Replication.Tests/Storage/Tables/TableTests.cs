@@ -1,7 +1,5 @@
-using Replication.Errors;
 using Replication.Hosting;
 using Replication.Storage.Caching;
-using Replication.Storage.Files;
 using Replication.Storage.Tables;
 using Replication.Tests.Storage.Engine;
 using static Replication.Tests.Storage.Tables.TestRows;

@@ -1,9 +1,6 @@
-using Replication.Errors;
 using Replication.Hosting;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
-using Replication.Storage.Files;
-using Replication.Storage.Records;
 using Replication.Storage.Wal;
 
 namespace Replication.Tests.Storage.Wal;

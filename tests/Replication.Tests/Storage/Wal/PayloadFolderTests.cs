@@ -1,14 +1,11 @@
-using Replication.Errors;
 using Replication.Hosting;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
 using Replication.Storage.Caching;
 using Replication.Storage.Files;
 using Replication.Storage.Payloads;
-using Replication.Storage.Records;
 using Replication.Storage.Tables;
 using Replication.Storage.Wal;
-using Replication.Testing.Disks;
 using Replication.Testing.Simulation;
 using Replication.Tests.Encrypting;
 

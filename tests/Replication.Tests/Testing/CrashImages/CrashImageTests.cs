@@ -1,7 +1,6 @@
 using Replication.CrashImages.Exploring;
 using Replication.CrashImages.Subjects;
 using Replication.Hosting;
-using Replication.Storage.Records;
 using Replication.Tests.Encrypting;
 
 namespace Replication.Tests.Testing.CrashImages;

@@ -1,7 +1,4 @@
-using Replication.Errors;
 using Replication.Hosting;
-using Replication.Storage.Files;
-using Replication.Testing.Disks;
 using Replication.Testing.Simulation;
 
 namespace Replication.Tests.Testing.Disks;

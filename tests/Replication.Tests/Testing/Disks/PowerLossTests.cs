@@ -1,7 +1,5 @@
 using Replication.CrashImages.Exploring;
 using Replication.Hosting;
-using Replication.Storage.Files;
-using Replication.Testing.Disks;
 using Replication.Testing.Simulation;
 
 namespace Replication.Tests.Testing.Disks;

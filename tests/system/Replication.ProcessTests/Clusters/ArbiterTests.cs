@@ -1,6 +1,5 @@
 using KvProcesses.Processes;
 using Replication.Geo;
-using Replication.Kv;
 using Replication.ProcessTests.Support;
 
 namespace Replication.ProcessTests.Clusters;

@@ -1,8 +1,4 @@
 using KvProcesses.Processes;
-using Replication.Errors;
-using Replication.Grpc;
-using Replication.Kv;
-using Replication.Primitives;
 using Replication.ProcessTests.Support;
 
 namespace Replication.ProcessTests.Clusters;

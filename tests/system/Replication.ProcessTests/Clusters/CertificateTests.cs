@@ -1,9 +1,5 @@
 using System.Security.Cryptography.X509Certificates;
 using KvProcesses.Processes;
-using Replication.Errors;
-using Replication.Grpc;
-using Replication.Kv;
-using Replication.Primitives;
 using Replication.ProcessTests.Support;
 
 namespace Replication.ProcessTests.Clusters;

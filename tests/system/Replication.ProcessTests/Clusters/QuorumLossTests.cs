@@ -1,6 +1,4 @@
 using KvProcesses.Processes;
-using Replication.Grpc;
-using Replication.Kv;
 using Replication.ProcessTests.Support;
 
 namespace Replication.ProcessTests.Clusters;

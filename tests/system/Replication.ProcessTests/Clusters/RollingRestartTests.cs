@@ -1,7 +1,6 @@
 using KvProcesses.Clients;
 using KvProcesses.Processes;
 using KvProcesses.Workloads;
-using Replication.Grpc;
 using Replication.ProcessTests.Support;
 
 namespace Replication.ProcessTests.Clusters;

@@ -1,7 +1,5 @@
 using KvProcesses.Clients;
 using KvProcesses.Processes;
-using Replication.Kv;
-using Replication.Primitives;
 using Replication.ProcessTests.Support;
 
 namespace Replication.ProcessTests.Clusters;

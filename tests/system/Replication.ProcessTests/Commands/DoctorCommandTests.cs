@@ -2,11 +2,7 @@ using System.Text.Json.Nodes;
 using KvProcesses.Clients;
 using KvProcesses.Processes;
 using Replication.Faster;
-using Replication.Grpc;
 using Replication.Hosting;
-using Replication.Storage.Files;
-using Replication.Storage.Identity;
-using Replication.Transport.InMemory;
 
 namespace Replication.ProcessTests.Commands;
 

@@ -4,9 +4,7 @@ using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using System.Text.Json.Nodes;
 using Google.Protobuf;
-using Replication.Errors;
 using Replication.Etcd.Importing;
-using Replication.Grpc;
 using Replication.Kv.Importing;
 using Replication.ProcessTests.Support;
 

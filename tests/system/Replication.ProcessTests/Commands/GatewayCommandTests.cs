@@ -8,7 +8,6 @@ using Microsoft.Extensions.Logging.Abstractions;
 using Replication.Cli.Gateway;
 using Replication.Federation;
 using Replication.Grpc;
-using Replication.Kv;
 
 namespace Replication.ProcessTests.Commands;
 

@@ -2,7 +2,6 @@ using Replication.Access;
 using Replication.Cli.Gateway;
 using Replication.Federation;
 using Replication.Federation.Redis;
-using Replication.Kv;
 
 namespace Replication.ProcessTests.Commands;
 

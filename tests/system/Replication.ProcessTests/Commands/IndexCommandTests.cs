@@ -1,8 +1,5 @@
 using System.Text.Json.Nodes;
-using Replication.Grpc;
 using Replication.Hosting;
-using Replication.Kv;
-using Replication.Primitives;
 
 namespace Replication.ProcessTests.Commands;
 

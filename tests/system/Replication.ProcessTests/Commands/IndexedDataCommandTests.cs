@@ -2,10 +2,7 @@ using System.Text;
 using System.Text.Json;
 using System.Text.Json.Nodes;
 using KvProcesses.Processes;
-using Replication.Grpc;
 using Replication.Hosting;
-using Replication.Kv;
-using Replication.Primitives;
 
 namespace Replication.ProcessTests.Commands;
 

@@ -1,9 +1,6 @@
 using System.Diagnostics;
 using KvProcesses.Processes;
 using Replication.Cli.Commands;
-using Replication.Grpc;
-using Replication.Kv;
-using Replication.Primitives;
 
 namespace Replication.ProcessTests.Commands;
 

@@ -3,8 +3,6 @@ using System.Text;
 using System.Text.Json.Nodes;
 using KvProcesses.Processes;
 using Replication.Cli.Settings;
-using Replication.Grpc;
-using Replication.Log;
 
 namespace Replication.ProcessTests.Commands;
 

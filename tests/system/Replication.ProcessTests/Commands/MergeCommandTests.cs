@@ -1,5 +1,3 @@
-using Replication.Grpc;
-
 namespace Replication.ProcessTests.Commands;
 
 public sealed class MergeCommandTests : ToolTestBase

@@ -1,8 +1,6 @@
 using System.Diagnostics;
 using System.Text.Json.Nodes;
 using Replication.Cli.Settings;
-using Replication.Kv;
-using Replication.Primitives;
 
 namespace Replication.ProcessTests.Commands;
 

@@ -1,7 +1,6 @@
 using System.Diagnostics;
 using System.Text;
 using Replication.Access;
-using Replication.Grpc;
 
 namespace Replication.ProcessTests.Commands;
 

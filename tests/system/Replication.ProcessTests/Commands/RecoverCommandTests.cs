@@ -1,6 +1,5 @@
 using System.Text.Json.Nodes;
 using Replication.Hosting;
-using Replication.Storage.Files;
 using Replication.Storage.Identity;
 
 namespace Replication.ProcessTests.Commands;

@@ -1,8 +1,5 @@
 using System.Text.Json.Nodes;
 using KvProcesses.Processes;
-using Replication.Grpc;
-using Replication.Kv;
-using Replication.Log;
 using Replication.Patterns.Collections;
 
 namespace Replication.ProcessTests.Commands;

@@ -1,8 +1,6 @@
 using System.Diagnostics;
 using System.Text.Json.Nodes;
 using KvProcesses.Processes;
-using Replication.Grpc;
-using Replication.Kv;
 using Replication.ProcessTests.Support;
 
 namespace Replication.ProcessTests.Commands;

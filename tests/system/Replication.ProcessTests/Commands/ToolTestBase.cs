@@ -1,7 +1,6 @@
 using System.Diagnostics;
 using System.Text.Json.Nodes;
 using KvProcesses.Processes;
-using Replication.Grpc;
 
 namespace Replication.ProcessTests.Commands;
 

@@ -3,7 +3,6 @@ using System.Text.Json.Nodes;
 using KvProcesses.Processes;
 using Replication.Cli;
 using Replication.Cli.Commands;
-using Replication.Primitives;
 using Replication.ProcessTests.Support;
 
 namespace Replication.ProcessTests.Commands;

@@ -1,5 +1,4 @@
 using System.Diagnostics;
-using Replication.Grpc;
 
 namespace Replication.ProcessTests.Commands;
 

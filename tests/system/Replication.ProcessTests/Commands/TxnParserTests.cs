@@ -2,7 +2,6 @@ using System.Text;
 using Replication.Cli.Commands;
 using Replication.Cli.Output;
 using Replication.Cli.Transactions;
-using Replication.Kv;
 
 namespace Replication.ProcessTests.Commands;
 

@@ -1,9 +1,7 @@
 using Harness.Federation;
 using Harness.Federation.PostgreSql;
 using Replication.Federation;
-using Replication.Kv;
 using Replication.Testing.Checkers;
-using Replication.Testing.Histories;
 using static Replication.Testing.Checkers.HistoryValue;
 
 namespace Replication.ProcessTests.Harness;

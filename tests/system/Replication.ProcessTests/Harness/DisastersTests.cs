@@ -3,7 +3,6 @@ using Harness.Disasters.Checks;
 using Harness.Disasters.Clients;
 using Harness.Disasters.Steps;
 using Harness.Operations;
-using Replication.Primitives;
 using Replication.Simulation.Bugs;
 using Replication.Testing.Checkers;
 

@@ -1,8 +1,6 @@
 using Harness.Federation;
 using Replication.Federation;
-using Replication.Kv;
 using Replication.Testing.Checkers;
-using Replication.Testing.Histories;
 using static Replication.Testing.Checkers.HistoryValue;
 
 namespace Replication.ProcessTests.Harness;

@@ -2,9 +2,7 @@ using Harness.Guards;
 using Harness.Nemeses;
 using Harness.Runs;
 using Harness.Workloads;
-using Replication.Kv;
 using Replication.Testing.Checkers;
-using Replication.Testing.Histories;
 
 namespace Replication.ProcessTests.Harness;
 

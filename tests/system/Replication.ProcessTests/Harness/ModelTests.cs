@@ -1,8 +1,6 @@
 using Harness.Models;
 using Harness.Workloads;
 using Replication.Testing.Checkers;
-using Replication.Testing.Checkers.Linearizability;
-using Replication.Testing.Histories;
 
 namespace Replication.ProcessTests.Harness;
 

@@ -1,7 +1,6 @@
 using Harness.Moves;
 using Harness.Runs;
 using Replication.Testing.Checkers;
-using Replication.Testing.Histories;
 
 namespace Replication.ProcessTests.Harness;
 

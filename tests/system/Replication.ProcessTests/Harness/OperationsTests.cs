@@ -4,7 +4,6 @@ using Harness.Operations.Clients;
 using Harness.Operations.Steps;
 using Harness.Runs;
 using KvProcesses.Processes;
-using Replication.Primitives;
 
 namespace Replication.ProcessTests.Harness;
 

@@ -1,6 +1,5 @@
 using Harness.Histories;
 using Replication.Testing.Checkers;
-using Replication.Testing.Histories;
 
 namespace Replication.ProcessTests.Harness;
 

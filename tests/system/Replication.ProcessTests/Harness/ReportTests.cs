@@ -5,7 +5,6 @@ using Harness.Nemeses;
 using Harness.Report;
 using Harness.Runs;
 using Replication.Testing.Checkers;
-using Replication.Testing.Histories;
 
 namespace Replication.ProcessTests.Harness;
 

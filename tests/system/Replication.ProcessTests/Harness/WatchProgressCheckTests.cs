@@ -1,6 +1,5 @@
 using Harness.Models;
 using Replication.Testing.Checkers;
-using Replication.Testing.Histories;
 
 namespace Replication.ProcessTests.Harness;
 

@@ -1,9 +1,7 @@
 using Harness.Histories;
 using Harness.Workloads;
 using KvProcesses.Workloads;
-using Replication.Primitives;
 using Replication.Testing.Checkers;
-using Replication.Testing.Histories;
 
 namespace Replication.ProcessTests.Harness;
 

@@ -2,8 +2,6 @@ using KvProcesses.Processes;
 using Replication.Hosting;
 using Replication.ProcessTests.Support;
 using Replication.Raft.Primitives;
-using Replication.Storage.Files;
-using Replication.Storage.Identity;
 
 namespace Replication.ProcessTests.Nodes;
 

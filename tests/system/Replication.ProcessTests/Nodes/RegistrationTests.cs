@@ -5,10 +5,7 @@ using Microsoft.Extensions.Hosting;
 using Replication.Faster;
 using Replication.Grpc;
 using Replication.Hosting;
-using Replication.Kv;
 using Replication.Raft.Primitives;
-using Replication.Storage.Files;
-using Replication.Storage.Identity;
 
 namespace Replication.ProcessTests.Nodes;
 

@@ -3,7 +3,6 @@ using System.CommandLine;
 using Replication.Cli;
 using Replication.Cli.Settings;
 using Replication.Parsing;
-using Replication.Raft.Quorums;
 
 namespace Replication.ProcessTests.Nodes;
 

@@ -9,9 +9,6 @@ using Replication.Cli;
 using Replication.Cli.Settings;
 using Replication.Grpc;
 using Replication.Hosting;
-using Replication.Kv;
-using Replication.Storage.Engine;
-using Replication.Storage.Identity;
 
 namespace Replication.ProcessTests.Nodes;
 

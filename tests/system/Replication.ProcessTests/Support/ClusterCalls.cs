@@ -1,5 +1,4 @@
 using KvProcesses.Processes;
-using Replication.Primitives;
 
 namespace Replication.ProcessTests.Support;
 

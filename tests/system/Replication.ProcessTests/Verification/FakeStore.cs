@@ -1,7 +1,4 @@
 using KvProcesses.Clients;
-using Replication.Errors;
-using Replication.Kv;
-using Replication.Primitives;
 using Replication.Raft.Primitives;
 
 namespace Replication.ProcessTests.Verification;

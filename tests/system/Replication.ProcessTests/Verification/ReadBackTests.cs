@@ -1,6 +1,5 @@
 using KvProcesses.Verification;
 using KvProcesses.Workloads;
-using Replication.Primitives;
 
 namespace Replication.ProcessTests.Verification;
 

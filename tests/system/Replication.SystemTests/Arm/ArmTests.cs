@@ -1,7 +1,6 @@
 using System.Text.Json.Nodes;
 using KvProcesses.Clients;
 using KvProcesses.Processes;
-using Replication.Grpc;
 using Replication.Raft.Primitives;
 
 namespace Replication.SystemTests.Arm;

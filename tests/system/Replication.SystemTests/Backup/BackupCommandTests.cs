@@ -1,7 +1,6 @@
 using System.Diagnostics;
 using Replication.Backup;
 using Replication.Backup.S3;
-using Replication.Grpc;
 
 namespace Replication.SystemTests.Backup;
 

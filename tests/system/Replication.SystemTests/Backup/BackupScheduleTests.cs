@@ -1,7 +1,5 @@
 using System.Diagnostics;
 using System.Text.Json.Nodes;
-using Replication.Encryption;
-using Replication.Grpc;
 using Replication.Hosting;
 
 namespace Replication.SystemTests.Backup;

@@ -1,6 +1,5 @@
 using System.Diagnostics;
 using KvProcesses.Processes;
-using Replication.Grpc;
 
 namespace Replication.SystemTests.Backup;
 

@@ -2,9 +2,6 @@ using System.Diagnostics;
 using System.Globalization;
 using System.Text;
 using System.Text.Json.Nodes;
-using Replication.Grpc;
-using Replication.Kv;
-using Replication.Primitives;
 
 namespace Replication.SystemTests.Backup;
 

@@ -1,6 +1,4 @@
 using Replication.Backup;
-using Replication.Encryption;
-using Replication.Grpc;
 using Replication.Hosting;
 
 namespace Replication.SystemTests.Backup;

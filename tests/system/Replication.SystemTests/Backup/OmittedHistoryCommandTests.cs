@@ -1,5 +1,4 @@
 using System.Text.Json.Nodes;
-using Replication.Grpc;
 
 namespace Replication.SystemTests.Backup;
 

@@ -3,8 +3,6 @@ using System.Diagnostics;
 using System.Globalization;
 using System.Text.RegularExpressions;
 using Microsoft.Playwright;
-using Replication.Errors;
-using Replication.Grpc;
 using static Microsoft.Playwright.Assertions;
 
 namespace Replication.SystemTests.Dashboard;

@@ -1,7 +1,6 @@
 using Npgsql;
 using Replication.Federation;
 using Replication.Federation.PostgreSql;
-using Replication.Kv;
 
 namespace Replication.SystemTests.Databases;
 

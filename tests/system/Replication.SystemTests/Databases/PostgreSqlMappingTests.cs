@@ -1,8 +1,6 @@
 using System.Text;
-using Replication.Errors;
 using Replication.Federation;
 using Replication.Federation.PostgreSql;
-using Replication.Kv;
 
 namespace Replication.SystemTests.Databases;
 

@@ -1,10 +1,8 @@
 using System.Diagnostics;
 using System.Transactions;
 using Npgsql;
-using Replication.Errors;
 using Replication.Federation;
 using Replication.Federation.PostgreSql;
-using Replication.Kv;
 
 namespace Replication.SystemTests.Databases;
 

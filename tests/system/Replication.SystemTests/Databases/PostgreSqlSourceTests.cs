@@ -1,10 +1,7 @@
 using KvProcesses.Processes;
-using Replication.Errors;
 using Replication.Federation;
 using Replication.Federation.PostgreSql;
-using Replication.Kv;
 using Replication.Testing.Conformance;
-using Replication.Testing.Conformance.Stores;
 
 namespace Replication.SystemTests.Databases;
 

@@ -1,6 +1,5 @@
 using System.Diagnostics;
 using Replication.Federation.PostgreSql;
-using Replication.Kv;
 
 namespace Replication.SystemTests.Databases;
 

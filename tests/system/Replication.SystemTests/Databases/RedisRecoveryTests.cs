@@ -1,8 +1,6 @@
 using System.Diagnostics;
-using Replication.Errors;
 using Replication.Federation;
 using Replication.Federation.Redis;
-using Replication.Kv;
 using StackExchange.Redis;
 
 namespace Replication.SystemTests.Databases;

@@ -1,11 +1,7 @@
 using KvProcesses.Processes;
-using Replication.Access;
-using Replication.Errors;
 using Replication.Federation;
 using Replication.Federation.Redis;
-using Replication.Kv;
 using Replication.Testing.Conformance;
-using Replication.Testing.Conformance.Stores;
 using StackExchange.Redis;
 
 namespace Replication.SystemTests.Databases;

@@ -1,7 +1,5 @@
 using System.Diagnostics;
-using Replication.Errors;
 using Replication.Federation.Redis;
-using Replication.Kv;
 
 namespace Replication.SystemTests.Databases;
 

@@ -1,6 +1,4 @@
-using Replication.Errors;
 using Replication.Federation;
-using Replication.Kv;
 
 namespace Replication.SystemTests.Databases;
 

@@ -1,5 +1,4 @@
 using System.Globalization;
-using Replication.Kv;
 using Replication.SystemTests.Nodes;
 
 namespace Replication.SystemTests.Differential;

@@ -4,7 +4,6 @@ using Google.Protobuf;
 using Grpc.Core;
 using Grpc.Net.Client;
 using Mvccpb;
-using Replication.Kv;
 using Replication.SystemTests.Etcd;
 using static Etcdserverpb.Compare.Types;
 

@@ -1,5 +1,3 @@
-using Replication.Kv;
-
 namespace Replication.SystemTests.Differential;
 
 /// <summary>Generates requests that both etcd and this store accept.</summary>

@@ -5,8 +5,6 @@ using Etcdserverpb;
 using Google.Protobuf;
 using KvProcesses.Clients;
 using KvProcesses.Processes;
-using Replication.Grpc;
-using Replication.Kv;
 
 namespace Replication.SystemTests.Etcd;
 

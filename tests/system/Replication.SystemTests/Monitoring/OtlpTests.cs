@@ -6,8 +6,6 @@ using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Hosting;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
-using Replication.Diagnostics;
-using Replication.Grpc;
 
 namespace Replication.SystemTests.Monitoring;
 

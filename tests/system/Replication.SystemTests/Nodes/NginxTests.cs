@@ -1,8 +1,5 @@
 using System.Diagnostics;
 using KvProcesses.Processes;
-using Replication.Errors;
-using Replication.Grpc;
-using Replication.Primitives;
 
 namespace Replication.SystemTests.Nodes;
 

@@ -1,8 +1,5 @@
 using System.Text;
 using KvProcesses.Processes;
-using Replication.Grpc;
-using Replication.Kv;
-using Replication.Primitives;
 
 namespace Replication.SystemTests.Nodes;
 

@@ -4,9 +4,6 @@ using System.Globalization;
 using System.Text;
 using Grpc.Core;
 using KvProcesses.Processes;
-using Replication.Errors;
-using Replication.Grpc;
-using Replication.Primitives;
 using Replication.SystemTests.Etcd;
 
 namespace Replication.SystemTests.Overload;

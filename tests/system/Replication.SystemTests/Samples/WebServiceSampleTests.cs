@@ -1,7 +1,5 @@
 using System.Text.Json;
 using KvProcesses.Processes;
-using Replication.Grpc;
-using Replication.Kv;
 
 namespace Replication.SystemTests.Samples;
 

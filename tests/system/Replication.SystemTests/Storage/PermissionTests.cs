@@ -1,9 +1,7 @@
 using System.Diagnostics;
 using KvProcesses.Processes;
 using Replication.Backup;
-using Replication.Errors;
 using Replication.Hosting;
-using Replication.Storage.Files;
 
 namespace Replication.SystemTests.Storage;
 

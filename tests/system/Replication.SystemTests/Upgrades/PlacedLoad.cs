@@ -1,9 +1,6 @@
 using System.Collections.Concurrent;
 using System.Text;
-using Replication.Grpc;
 using Replication.Hosting;
-using Replication.Log;
-using Replication.Primitives;
 
 namespace Replication.SystemTests.Upgrades;
 

@@ -1,14 +1,8 @@
 using System.Diagnostics;
 using KvProcesses.Clients;
 using KvProcesses.Processes;
-using Replication.Encryption;
-using Replication.Errors;
 using Replication.Geo;
-using Replication.Grpc;
 using Replication.Hosting;
-using Replication.Kv;
-using Replication.Primitives;
-using Replication.Storage.Identity;
 
 namespace Replication.SystemTests.Upgrades;
 

@@ -1,8 +1,6 @@
 using KvProcesses.Processes;
 using Replication.Backup;
-using Replication.Grpc;
 using Replication.Hosting;
-using Replication.Storage.Identity;
 
 namespace Replication.SystemTests.Upgrades;
 

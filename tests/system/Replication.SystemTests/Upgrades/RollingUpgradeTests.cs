@@ -1,7 +1,5 @@
 using KvProcesses.Clients;
 using KvProcesses.Processes;
-using Replication.Grpc;
-using Replication.Kv;
 
 namespace Replication.SystemTests.Upgrades;
 

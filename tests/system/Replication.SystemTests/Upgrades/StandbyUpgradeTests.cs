@@ -1,8 +1,6 @@
 using KvProcesses.Clients;
 using KvProcesses.Processes;
 using Replication.Geo;
-using Replication.Grpc;
-using Replication.Kv;
 
 namespace Replication.SystemTests.Upgrades;
 

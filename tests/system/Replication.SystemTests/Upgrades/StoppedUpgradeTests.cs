@@ -1,7 +1,5 @@
 using KvProcesses.Clients;
 using KvProcesses.Processes;
-using Replication.Grpc;
-using Replication.Kv;
 using static Replication.SystemTests.Upgrades.UpgradeTestBase;
 
 namespace Replication.SystemTests.Upgrades;

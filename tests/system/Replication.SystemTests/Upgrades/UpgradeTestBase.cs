@@ -3,9 +3,6 @@ using System.Text.Json.Nodes;
 using System.Text.RegularExpressions;
 using KvProcesses.Clients;
 using KvProcesses.Processes;
-using Replication.Grpc;
-using Replication.Kv;
-using Replication.Primitives;
 using Replication.SystemTests.Nodes;
 
 namespace Replication.SystemTests.Upgrades;

@@ -1,9 +1,7 @@
 using System.Runtime.CompilerServices;
 using Replication.Cluster.Nodes.Shell;
 using Replication.Cluster.Placement.Shell;
-using Replication.Errors;
 using Replication.Raft.Primitives;
-using Replication.Storage.Identity;
 
 namespace Replication.Hosting;
 

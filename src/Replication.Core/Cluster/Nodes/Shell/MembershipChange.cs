@@ -1,7 +1,5 @@
 using Replication.Raft;
-using Replication.Raft.Members;
 using Replication.Raft.Primitives;
-using Replication.Storage.Identity;
 
 namespace Replication.Hosting;
 

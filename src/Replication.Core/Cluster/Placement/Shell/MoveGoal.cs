@@ -1,4 +1,3 @@
-using Replication.Errors;
 using Replication.Hosting;
 using Replication.Primitives;
 using Replication.Raft.Primitives;

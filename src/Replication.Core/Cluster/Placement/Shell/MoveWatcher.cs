@@ -1,5 +1,4 @@
 using Replication.Cluster.Nodes.Shell;
-using Replication.Errors;
 using Replication.Hosting;
 using Replication.Raft.Primitives;
 

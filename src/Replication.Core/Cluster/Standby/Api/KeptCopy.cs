@@ -1,5 +1,3 @@
-using Replication.Primitives;
-
 namespace Replication.Geo;
 
 /// <summary>The copy of a store or log that the primary has deleted. It serves nothing until

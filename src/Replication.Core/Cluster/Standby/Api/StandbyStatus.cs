@@ -1,5 +1,3 @@
-using Replication.Primitives;
-
 namespace Replication.Geo;
 
 /// <summary>What a cluster knows about itself and its standby or primary.</summary>

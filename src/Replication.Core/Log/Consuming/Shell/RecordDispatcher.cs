@@ -1,8 +1,6 @@
 using System.Diagnostics;
 using Replication.Diagnostics;
-using Replication.Errors;
 using Replication.Log.Producing;
-using Replication.Primitives;
 
 namespace Replication.Log.Consuming.Shell;
 

@@ -1,8 +1,4 @@
 using System.Runtime.ExceptionServices;
-using Replication.Errors;
-using Replication.Kv;
-using Replication.Primitives;
-using Replication.Sessions;
 
 namespace Replication.Log.Producing.Shell;
 

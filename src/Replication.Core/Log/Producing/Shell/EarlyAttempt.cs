@@ -1,7 +1,3 @@
-using Replication.Errors;
-using Replication.Primitives;
-using Replication.Sessions;
-
 namespace Replication.Log.Producing.Shell;
 
 /// <summary>The first attempt at a batch, made before the previous batch has its result.</summary>

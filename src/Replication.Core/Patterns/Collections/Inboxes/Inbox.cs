@@ -1,5 +1,3 @@
-using Replication.Kv;
-using Replication.Log;
 using Replication.Patterns.Collections;
 using Replication.Patterns.Coordination;
 

@@ -1,8 +1,5 @@
 using System.Text;
-using Replication.Errors;
-using Replication.Kv;
 using Replication.Kv.History;
-using Replication.Log;
 using Replication.Patterns.Partitioning;
 
 namespace Replication.Patterns.Collections;

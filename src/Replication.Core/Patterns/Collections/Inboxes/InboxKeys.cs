@@ -1,6 +1,5 @@
 using System.Security.Cryptography;
 using System.Text;
-using Replication.Log;
 
 namespace Replication.Patterns.Collections;
 

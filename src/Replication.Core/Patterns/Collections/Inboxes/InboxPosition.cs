@@ -1,6 +1,4 @@
 using System.Globalization;
-using Replication.Errors;
-using Replication.Log;
 
 namespace Replication.Patterns.Collections;
 

@@ -1,5 +1,3 @@
-using Replication.Kv;
-
 namespace Replication.Patterns.Collections;
 
 /// <summary>The indexes that a collection declares, with what all its views know about them. Thread-safe.</summary>

@@ -1,5 +1,4 @@
 using System.Collections.Concurrent;
-using Replication.Kv;
 using Replication.Patterns.Partitioning;
 
 namespace Replication.Patterns.Collections;

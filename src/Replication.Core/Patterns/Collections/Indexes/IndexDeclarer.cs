@@ -1,8 +1,6 @@
 using System.Collections.Concurrent;
 using System.Diagnostics.CodeAnalysis;
 using Microsoft.Extensions.Logging;
-using Replication.Errors;
-using Replication.Kv;
 using Replication.Patterns.Partitioning;
 
 namespace Replication.Patterns.Collections;

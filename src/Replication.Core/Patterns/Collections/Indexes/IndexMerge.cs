@@ -1,4 +1,3 @@
-using Replication.Kv;
 using Replication.Patterns.Partitioning;
 
 namespace Replication.Patterns.Collections;

@@ -1,7 +1,6 @@
 using System.Collections.Concurrent;
 using System.Diagnostics;
 using Replication.Groups.Shell;
-using Replication.Kv;
 
 namespace Replication.Patterns.Collections;
 

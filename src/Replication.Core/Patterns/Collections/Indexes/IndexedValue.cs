@@ -6,7 +6,6 @@ using System.Text.Json.Nodes;
 using System.Text.Json.Serialization;
 using System.Text.Json.Serialization.Metadata;
 using Replication.Indexing;
-using Replication.Kv;
 using static Replication.Patterns.Collections.SampleJson;
 
 namespace Replication.Patterns.Collections;

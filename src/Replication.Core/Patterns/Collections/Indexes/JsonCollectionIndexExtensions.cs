@@ -1,6 +1,4 @@
 using System.Linq.Expressions;
-using Replication.Access;
-using Replication.Kv;
 using Replication.Patterns.Collections;
 using Replication.Patterns.Partitioning;
 

@@ -1,4 +1,3 @@
-using Replication.Kv;
 using Replication.Patterns.Collections;
 
 namespace Replication;

@@ -1,6 +1,5 @@
 using System.Text.Json.Nodes;
 using Microsoft.Extensions.Logging;
-using Replication.Kv;
 using Replication.Patterns.Collections;
 
 namespace Replication;

@@ -2,7 +2,6 @@ using System.Diagnostics;
 using System.Text;
 using System.Text.Json;
 using Microsoft.Extensions.Logging;
-using Replication.Kv;
 using Replication.Patterns.Partitioning;
 
 namespace Replication.Patterns.Collections;

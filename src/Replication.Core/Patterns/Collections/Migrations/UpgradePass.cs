@@ -1,6 +1,5 @@
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
-using Replication.Kv;
 using Replication.Patterns.Partitioning;
 
 namespace Replication.Patterns.Collections;

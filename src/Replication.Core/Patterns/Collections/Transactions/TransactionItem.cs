@@ -1,5 +1,3 @@
-using Replication.Kv;
-
 namespace Replication.Patterns.Collections;
 
 /// <summary>One write of a transaction's function.</summary>

@@ -1,8 +1,6 @@
 using System.Diagnostics;
-using Replication.Kv;
 using Replication.Patterns.Coordination;
 using Replication.Patterns.Partitioning;
-using Replication.Primitives;
 
 namespace Replication.Patterns.Collections;
 

@@ -1,5 +1,4 @@
 using System.Diagnostics;
-using Replication.Kv;
 using Replication.Patterns.Collections;
 
 namespace Replication.Patterns.Transfer;

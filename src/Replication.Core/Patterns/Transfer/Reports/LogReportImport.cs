@@ -1,10 +1,7 @@
 using System.Text;
-using Replication.Errors;
-using Replication.Kv;
 using Replication.Kv.History;
 using Replication.Log;
 using Replication.Patterns.Collections;
-using Replication.Primitives;
 
 namespace Replication.Patterns.Transfer;
 

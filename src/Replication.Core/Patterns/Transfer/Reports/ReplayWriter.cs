@@ -1,7 +1,5 @@
-using Replication.Kv;
 using Replication.Kv.Transactions;
 using Replication.Patterns.Collections;
-using Replication.Sessions;
 
 namespace Replication.Patterns.Transfer;
 

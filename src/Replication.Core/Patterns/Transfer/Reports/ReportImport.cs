@@ -1,6 +1,5 @@
 using System.Buffers;
 using System.Text.Json;
-using Replication.Errors;
 
 namespace Replication.Patterns.Transfer;
 

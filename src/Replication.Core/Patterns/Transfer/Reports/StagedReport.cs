@@ -1,6 +1,5 @@
 using System.Buffers;
 using Replication.Geo;
-using Replication.Primitives;
 
 namespace Replication.Patterns.Transfer;
 

@@ -1,6 +1,4 @@
 using System.Runtime.InteropServices;
-using Replication.Errors;
-using Replication.Kv;
 using Replication.Kv.History;
 
 namespace Replication.Patterns.Transfer;

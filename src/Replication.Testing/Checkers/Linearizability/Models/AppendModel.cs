@@ -1,5 +1,3 @@
-using Replication.Testing.Histories;
-
 namespace Replication.Testing.Checkers.Linearizability.Models;
 
 /// <summary>A list or text that <c>append</c> makes longer, <c>read</c> returns and <c>write</c> replaces.</summary>

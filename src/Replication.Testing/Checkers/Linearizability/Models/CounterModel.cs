@@ -1,5 +1,3 @@
-using Replication.Testing.Histories;
-
 namespace Replication.Testing.Checkers.Linearizability.Models;
 
 /// <summary>A number: <c>add</c>, <c>increment</c> and <c>decrement</c> change it, <c>read</c> returns it.</summary>

@@ -1,5 +1,3 @@
-using Replication.Testing.Histories;
-
 namespace Replication.Testing.Checkers.Linearizability.Models;
 
 /// <summary>A lock with fencing tokens: <c>acquire</c> returns a token above all before it, <c>release</c> names

@@ -1,5 +1,3 @@
-using Replication.Testing.Histories;
-
 namespace Replication.Testing.Checkers.Linearizability.Models;
 
 /// <summary>A log: <c>append</c> an entry, <c>read</c> the entries, ask for the <c>length</c>.</summary>

@@ -1,5 +1,3 @@
-using Replication.Testing.Histories;
-
 namespace Replication.Testing.Checkers.Linearizability.Models;
 
 /// <summary>A value that is read, written and, with <c>cas</c>, compared and set.</summary>

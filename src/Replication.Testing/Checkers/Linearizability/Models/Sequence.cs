@@ -1,5 +1,3 @@
-using Replication.Testing.Histories;
-
 namespace Replication.Testing.Checkers.Linearizability.Models;
 
 /// <summary>What was appended, in order. Shares all but the last item with the sequence it was made from.</summary>

@@ -1,5 +1,3 @@
-using Replication.Testing.Histories;
-
 namespace Replication.Testing.Checkers.Linearizability.Models;
 
 /// <summary>A set: <c>add</c> and <c>remove</c> an element, <c>read</c> all, <c>contains</c> asks for one.</summary>

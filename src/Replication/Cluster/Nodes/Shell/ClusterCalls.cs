@@ -3,14 +3,10 @@ using Replication.Cluster.Placement;
 using Replication.Cluster.Placement.Shell;
 using Replication.Cluster.Record.Shell;
 using Replication.Diagnostics;
-using Replication.Errors;
 using Replication.Hosting;
-using Replication.Primitives;
 using Replication.Raft;
-using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.Runtime;
-using Replication.Storage.Identity;
 using Replication.Transport;
 
 namespace Replication.Cluster.Nodes.Shell;

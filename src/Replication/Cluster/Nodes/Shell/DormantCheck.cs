@@ -1,8 +1,6 @@
 using Replication.Cluster.Placement.Shell;
 using Replication.Cluster.Record;
 using Replication.Cluster.Record.Shell;
-using Replication.Errors;
-using Replication.Primitives;
 using Replication.Raft.Primitives;
 
 namespace Replication.Cluster.Nodes.Shell;

@@ -1,9 +1,6 @@
-using Replication.Errors;
 using Replication.Hosting;
 using Replication.Raft;
-using Replication.Raft.Members;
 using Replication.Raft.Primitives;
-using Replication.Storage.Identity;
 
 namespace Replication.Cluster.Nodes.Shell;
 

@@ -1,7 +1,6 @@
 using Replication.Cluster.Levels;
 using Replication.Hosting;
 using Replication.Raft.Primitives;
-using Replication.Storage.Files;
 using Replication.Storage.Identity;
 
 namespace Replication.Cluster.Nodes.Shell;

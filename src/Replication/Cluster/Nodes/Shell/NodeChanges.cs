@@ -1,13 +1,9 @@
 using Replication.Cluster.Placement.Planning;
 using Replication.Cluster.Record.Shell;
-using Replication.Errors;
 using Replication.Hosting;
-using Replication.Primitives;
 using Replication.Raft;
-using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.Runtime;
-using Replication.Storage.Identity;
 using Replication.Transport;
 using static Replication.Cluster.Nodes.Shell.NodeErrors;
 

@@ -1,11 +1,7 @@
 using Replication.Cluster.Placement.Shell;
-using Replication.Errors;
 using Replication.Hosting;
-using Replication.Primitives;
 using Replication.Raft;
-using Replication.Raft.Members;
 using Replication.Raft.Primitives;
-using Replication.Storage.Identity;
 
 namespace Replication.Cluster.Nodes.Shell;
 

@@ -1,10 +1,6 @@
-using Replication.Errors;
 using Replication.Hosting;
-using Replication.Primitives;
 using Replication.Raft;
-using Replication.Raft.Members;
 using Replication.Raft.Primitives;
-using Replication.Storage.Identity;
 using Replication.Transport;
 
 namespace Replication.Cluster.Nodes.Shell;

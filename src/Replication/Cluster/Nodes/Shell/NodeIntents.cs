@@ -2,13 +2,9 @@ using Replication.Cluster.Placement;
 using Replication.Cluster.Placement.Planning;
 using Replication.Cluster.Placement.Shell;
 using Replication.Cluster.Record.Shell;
-using Replication.Errors;
 using Replication.Hosting;
-using Replication.Primitives;
 using Replication.Raft;
-using Replication.Raft.Members;
 using Replication.Raft.Primitives;
-using Replication.Storage.Identity;
 using static Replication.Cluster.Nodes.Shell.NodeErrors;
 
 namespace Replication.Cluster.Nodes.Shell;

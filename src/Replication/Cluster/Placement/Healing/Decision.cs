@@ -1,6 +1,5 @@
 using System.Globalization;
 using Replication.Raft;
-using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 
 namespace Replication.Cluster.Placement;

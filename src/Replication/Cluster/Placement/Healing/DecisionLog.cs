@@ -1,6 +1,5 @@
 using Microsoft.Extensions.Logging;
 using Replication.Diagnostics;
-using Replication.Primitives;
 
 namespace Replication.Cluster.Placement;
 

@@ -1,7 +1,6 @@
 using Replication.Cluster.Nodes;
 using Replication.Cluster.Placement.Planning;
 using Replication.Raft;
-using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 
 namespace Replication.Cluster.Placement;

@@ -1,6 +1,5 @@
 using Replication.Cluster.Nodes;
 using Replication.Cluster.Placement.Planning;
-using Replication.Primitives;
 using Replication.Raft.Primitives;
 
 namespace Replication.Cluster.Placement;

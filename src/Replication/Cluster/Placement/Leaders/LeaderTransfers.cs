@@ -1,5 +1,4 @@
 using Replication.Cluster.Nodes;
-using Replication.Primitives;
 using Replication.Raft.Primitives;
 
 namespace Replication.Cluster.Placement;

@@ -1,6 +1,4 @@
-using Replication.Primitives;
 using Replication.Raft.Primitives;
-using Replication.Raft.Quorums;
 
 namespace Replication.Cluster.Placement.Planning;
 

@@ -1,5 +1,4 @@
 using Replication.Raft.Primitives;
-using Replication.Raft.Quorums;
 
 namespace Replication.Cluster.Placement.Planning;
 

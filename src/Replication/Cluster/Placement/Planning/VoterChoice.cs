@@ -1,10 +1,7 @@
 using Replication.Cluster.Nodes;
-using Replication.Groups;
 using Replication.Hosting;
 using Replication.Raft;
-using Replication.Raft.Members;
 using Replication.Raft.Primitives;
-using Replication.Raft.Quorums;
 
 namespace Replication.Cluster.Placement.Planning;
 

@@ -2,9 +2,7 @@ using System.Collections.Concurrent;
 using Replication.Cluster.Record;
 using Replication.Cluster.Record.Shell;
 using Replication.Hosting;
-using Replication.Primitives;
 using Replication.Raft;
-using Replication.Raft.Members;
 
 namespace Replication.Cluster.Placement.Shell;
 

@@ -2,7 +2,6 @@ using Replication.Cluster.Record;
 using Replication.Cluster.Record.Shell;
 using Replication.Primitives;
 using Replication.Raft;
-using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 
 namespace Replication.Cluster.Placement.Shell;

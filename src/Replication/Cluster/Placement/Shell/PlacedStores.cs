@@ -2,13 +2,10 @@ using Replication.Cluster.Placement.Planning;
 using Replication.Cluster.Record;
 using Replication.Cluster.Record.Shell;
 using Replication.Diagnostics;
-using Replication.Errors;
 using Replication.Hosting;
 using Replication.Primitives;
 using Replication.Raft;
-using Replication.Raft.Members;
 using Replication.Raft.Primitives;
-using Replication.Raft.Quorums;
 using Replication.Storage.Identity;
 
 namespace Replication.Cluster.Placement.Shell;

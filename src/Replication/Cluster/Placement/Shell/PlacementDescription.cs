@@ -3,9 +3,7 @@ using Replication.Cluster.Record.Shell;
 using Replication.Hosting;
 using Replication.Primitives;
 using Replication.Raft;
-using Replication.Raft.Members;
 using Replication.Raft.Primitives;
-using Replication.Storage.Identity;
 
 namespace Replication.Cluster.Placement.Shell;
 

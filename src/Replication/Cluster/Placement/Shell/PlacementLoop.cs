@@ -3,7 +3,6 @@ using Replication.Cluster.Nodes;
 using Replication.Cluster.Record;
 using Replication.Cluster.Record.Shell;
 using Replication.Diagnostics;
-using Replication.Groups;
 using Replication.Groups.Proposals;
 using Replication.Hosting;
 using Replication.Primitives;

@@ -3,13 +3,10 @@ using Replication.Cluster.Nodes.Shell;
 using Replication.Cluster.Placement.Planning;
 using Replication.Cluster.Record;
 using Replication.Cluster.Record.Shell;
-using Replication.Errors;
 using Replication.Hosting;
 using Replication.Primitives;
 using Replication.Raft;
-using Replication.Raft.Members;
 using Replication.Raft.Primitives;
-using Replication.Raft.Quorums;
 using Replication.Runtime;
 using Replication.Storage.Identity;
 

@@ -2,7 +2,6 @@ using System.Threading.Channels;
 using Replication.Cluster.Placement.Shell;
 using Replication.Diagnostics;
 using Replication.Raft;
-using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.Runtime;
 using Replication.Storage.Identity;

@@ -1,10 +1,8 @@
 using Replication.Cluster.Placement.Shell;
-using Replication.Errors;
 using Replication.Geo.State;
 using Replication.Hosting;
 using Replication.Primitives;
 using Replication.Raft;
-using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.Runtime;
 using Replication.Storage.Identity;

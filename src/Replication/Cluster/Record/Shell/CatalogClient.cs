@@ -1,7 +1,5 @@
 using Replication.Cluster.Placement;
-using Replication.Errors;
 using Replication.Hosting;
-using Replication.Primitives;
 using Replication.Raft.Primitives;
 using Replication.Runtime;
 using Replication.Sessions;

@@ -5,9 +5,7 @@ using Replication.Cluster.Placement;
 using Replication.Hosting;
 using Replication.Primitives;
 using Replication.Raft;
-using Replication.Raft.Members;
 using Replication.Raft.Primitives;
-using Replication.Raft.Quorums;
 using Replication.Runtime;
 using Replication.Transport;
 

@@ -1,5 +1,4 @@
 using Replication.Diagnostics;
-using Replication.Errors;
 using Replication.Primitives;
 using Replication.Storage.Identity;
 

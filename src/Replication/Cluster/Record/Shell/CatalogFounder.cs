@@ -1,15 +1,11 @@
 using System.Diagnostics.CodeAnalysis;
 using System.Threading.Channels;
 using Replication.Cluster.Levels;
-using Replication.Errors;
 using Replication.Hosting;
-using Replication.Primitives;
 using Replication.Raft;
-using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.Runtime;
 using Replication.Storage.Identity;
-using Replication.Transport;
 
 namespace Replication.Cluster.Record.Shell;
 

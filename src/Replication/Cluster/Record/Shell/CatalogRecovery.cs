@@ -1,7 +1,6 @@
 using Replication.Cluster.Nodes;
 using Replication.Cluster.Placement;
 using Replication.Diagnostics;
-using Replication.Groups;
 using Replication.Hosting;
 using Replication.Raft.Primitives;
 using Replication.Storage.Inspection;

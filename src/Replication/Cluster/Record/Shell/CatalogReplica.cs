@@ -1,7 +1,6 @@
 using System.Diagnostics.CodeAnalysis;
 using Replication.Cluster.Placement;
 using Replication.Diagnostics;
-using Replication.Errors;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
 using Replication.Runtime;

@@ -1,6 +1,5 @@
 using Microsoft.Extensions.Logging;
 using Replication.Raft;
-using Replication.Raft.Members;
 
 namespace Replication.Cluster.Record.Shell;
 

@@ -3,11 +3,9 @@ using Replication.Cluster.Levels.Gates;
 using Replication.Groups;
 using Replication.Hosting;
 using Replication.Raft;
-using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.Runtime;
 using Replication.Storage.Identity;
-using Replication.Transport;
 
 namespace Replication.Cluster.Record.Shell;
 

@@ -1,5 +1,3 @@
-using Replication.Backup.Creating;
-using Replication.Errors;
 using Replication.Hosting;
 using Replication.Primitives;
 

@@ -1,5 +1,4 @@
 using System.Collections.Concurrent;
-using Replication.Groups;
 using Replication.Hosting;
 using Replication.Raft.Primitives;
 using Replication.Runtime;

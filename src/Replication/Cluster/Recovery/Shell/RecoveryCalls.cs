@@ -2,7 +2,6 @@ using System.Diagnostics.CodeAnalysis;
 using Replication.Backup;
 using Replication.Cluster.Nodes;
 using Replication.Cluster.Record.Shell;
-using Replication.Errors;
 using Replication.Raft.Primitives;
 
 namespace Replication.Cluster.Recovery.Shell;

@@ -1,6 +1,5 @@
 using System.Collections.Concurrent;
 using System.Diagnostics.CodeAnalysis;
-using Replication.Errors;
 using Replication.Geo;
 using Replication.Geo.Shell;
 using Replication.Geo.State;

@@ -1,9 +1,7 @@
 using System.Runtime.CompilerServices;
-using Replication.Errors;
 using Replication.Geo;
 using Replication.Geo.Shell;
 using Replication.Geo.State;
-using Replication.Primitives;
 
 namespace Replication.Cluster.Standby.Shell;
 

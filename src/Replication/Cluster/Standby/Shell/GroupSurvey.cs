@@ -1,7 +1,5 @@
-using Replication.Errors;
 using Replication.Geo;
 using Replication.Geo.Shell;
-using Replication.Primitives;
 using Replication.Raft.Primitives;
 
 namespace Replication.Cluster.Standby.Shell;

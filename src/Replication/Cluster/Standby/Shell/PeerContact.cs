@@ -1,6 +1,5 @@
 using System.IO.Hashing;
 using System.Text.Json;
-using Replication.Errors;
 using Replication.Geo;
 using Replication.Geo.Shell;
 using Replication.Geo.State;

@@ -1,6 +1,5 @@
 using System.Collections.Concurrent;
 using Replication.Diagnostics;
-using Replication.Errors;
 using Replication.Geo.Shell;
 using Replication.Geo.State;
 using Replication.Groups.Shell;

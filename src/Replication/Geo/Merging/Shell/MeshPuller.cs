@@ -1,7 +1,6 @@
 using Replication.Diagnostics;
 using Replication.Geo.Shell;
 using Replication.Geo.State;
-using Replication.Primitives;
 using Replication.Raft.Primitives;
 
 namespace Replication.Geo.Merging.Shell;

@@ -1,4 +1,3 @@
-using Replication.Errors;
 using Replication.Geo.State;
 using Replication.Indexing;
 using Replication.Storage.Engine.Snapshots;

@@ -1,4 +1,3 @@
-using Replication.Raft.Primitives;
 using Replication.Storage.Engine.Snapshots;
 using Replication.Storage.Engine.Spilling;
 using Replication.Storage.Manifests;

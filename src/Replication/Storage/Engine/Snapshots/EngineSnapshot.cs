@@ -1,6 +1,4 @@
 using Replication.Hosting;
-using Replication.Primitives;
-using Replication.Raft.Primitives;
 using Replication.Storage.Manifests;
 using Replication.Storage.Tables;
 

@@ -1,7 +1,5 @@
 using System.Runtime.CompilerServices;
 using Replication.Hosting;
-using Replication.Primitives;
-using Replication.Raft.Primitives;
 using Replication.Storage.Caching;
 using Replication.Storage.Engine.Spilling;
 using Replication.Storage.Manifests;

@@ -1,4 +1,3 @@
-using Replication.Primitives;
 using Replication.Storage.Manifests;
 using Replication.Storage.Tables;
 

@@ -1,12 +1,9 @@
-using Replication.Errors;
 using Replication.Hosting;
-using Replication.Raft.Primitives;
 using Replication.StateMachines;
 using Replication.Storage.Engine.Checkpoints;
 using Replication.Storage.Files;
 using Replication.Storage.Manifests;
 using Replication.Storage.Shipping;
-using Replication.Storage.Snapshots;
 using Replication.Storage.Tables;
 
 namespace Replication.Storage.Engine.States;

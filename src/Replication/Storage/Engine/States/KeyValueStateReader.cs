@@ -1,8 +1,6 @@
 using System.Buffers.Binary;
-using Replication.Errors;
 using Replication.Hosting;
 using Replication.Primitives;
-using Replication.Raft.Primitives;
 using Replication.Storage.Snapshots;
 
 namespace Replication.Storage.Engine.States;

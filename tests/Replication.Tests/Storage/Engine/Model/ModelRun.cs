@@ -1,6 +1,4 @@
-using Replication.Errors;
 using Replication.Hosting;
-using Replication.Raft.Primitives;
 using Replication.StateMachines;
 using Replication.Storage.Caching;
 using Replication.Storage.Engine;
@@ -8,7 +6,6 @@ using Replication.Storage.Engine.Checkpoints;
 using Replication.Storage.Engine.Snapshots;
 using Replication.Storage.Manifests;
 using Replication.Storage.Tables;
-using Replication.Testing.Disks;
 using Replication.Testing.Simulation;
 
 namespace Replication.Tests.Storage.Engine.Model;

@@ -1,7 +1,6 @@
 using System.Collections.Immutable;
 using System.Text;
 using Replication.Primitives;
-using Replication.Raft.Primitives;
 using Replication.Storage.Engine;
 using Replication.Storage.Engine.Snapshots;
 using Replication.Storage.Manifests;

@@ -6,7 +6,6 @@ using Replication.Storage.Engine;
 using Replication.Storage.Engine.Snapshots;
 using Replication.Storage.Engine.Spilling;
 using Replication.Storage.Files;
-using Replication.Storage.Records;
 using Replication.Storage.Tables;
 
 namespace Replication.Tests.Storage.Engine.Model;
