@@ -313,7 +313,8 @@ public sealed class ReplicationClient : IDisposable
     internal ClusterSurvey CreateSurvey() => new(
         [
             .. _endpoints.All.Where(endpoint => endpoint.IsConfigured).Select(
-                endpoint => new Grpc.Api.V1.MemberReport { Address = endpoint.Address.GetLeftPart(UriPartial.Authority) }),
+                endpoint =>
+                    new Grpc.Api.V1.MemberReport { Address = endpoint.Address.GetLeftPart(UriPartial.Authority) }),
         ],
         node => _endpoints.Learn(node.Address)?.NextConnection(isPipelined: false).Channel,
         _time);
