@@ -3,7 +3,6 @@ using KvProcesses.Processes;
 using Replication;
 using Replication.Hosting;
 using Replication.Raft.Primitives;
-using Replication.Storage.Identity;
 
 namespace KvProcesses.Clients;
 

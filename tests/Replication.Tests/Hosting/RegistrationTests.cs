@@ -139,7 +139,7 @@ public sealed class RegistrationTests
 
         public async Task StartAsync(CancellationToken cancellationToken)
         {
-            await access.Host.KeyValueStore("orders").PutAsync(Bytes("k"), Bytes("v"));
+            await access.Host.KeyValueStore("orders").PutAsync(Bytes("k"), Bytes("v"), default, cancellationToken);
             Writes++;
         }
 
