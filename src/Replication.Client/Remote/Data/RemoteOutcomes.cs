@@ -165,13 +165,13 @@ internal static class RemoteOutcomes
 
     private static KeyValueWriteResult Result(
         WriteOutcome outcome, RejectReason reason, ReplicationError? error, string? detail) => new()
-    {
-        Outcome = outcome,
-        Reason = reason,
-        Leader = new NodeId(error?.Leader?.NodeId ?? 0),
-        Id = error?.Position.ToLogId() ?? default,
-        Node = new NodeId(error?.NodeId ?? 0),
-        Operations = new NoResults<KeyValueOperationResult>(detail),
-        FailedAt = -1,
-    };
+        {
+            Outcome = outcome,
+            Reason = reason,
+            Leader = new NodeId(error?.Leader?.NodeId ?? 0),
+            Id = error?.Position.ToLogId() ?? default,
+            Node = new NodeId(error?.NodeId ?? 0),
+            Operations = new NoResults<KeyValueOperationResult>(detail),
+            FailedAt = -1,
+        };
 }
