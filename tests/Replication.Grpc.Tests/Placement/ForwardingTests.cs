@@ -218,6 +218,8 @@ public sealed class ForwardingTests
         Assert.All(refusals, e => Assert.Equal((RejectReason.InvalidArgument, 4), (e.Reason, e.Partitions)));
         await Assert.ThrowsAsync<PartitionedNameException>(() => whole.TryWriteAsync(spanning).AsTask());
         await Assert.ThrowsAsync<PartitionedNameException>(
+            () => whole.MultiGetAsync([.. spanning.Operations.Select(delete => delete.Key)]).AsTask());
+        await Assert.ThrowsAsync<PartitionedNameException>(
             () => whole.WatchAsync(new ChangeQuery(KeyRange.All)).FirstAsync().AsTask());
         Assert.Throws<PartitionedNameException>(() => cluster[1].KeyValueStore("a"));
         Assert.Throws<PartitionedNameException>(() => cluster[1].OpenStore("a"));
