@@ -149,7 +149,8 @@ internal static class RemoteOutcomes
                 throw new GroupNotFoundException(
                     group,
                     $"There is no group '{group}': {detail} Correct the name, or create it first: "
-                    + "'replication store create' adds a store or log.")
+                    + "'replication store create' adds a store or log. If it exists, check that you do not open a log "
+                    + "as a store, or a store as a log.")
                 {
                     IsUnknownToCluster = true,
                 };

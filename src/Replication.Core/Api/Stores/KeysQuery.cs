@@ -1,9 +1,12 @@
 namespace Replication;
 
 /// <summary>Selects keys to read from one state.</summary>
-/// <param name="Keys">The keys, in any order and possibly repeated. Leave them unchanged until the call ends.</param>
 public sealed record KeysQuery(IReadOnlyList<ReadOnlyMemory<byte>> Keys)
 {
+    /// <summary>Gets the keys, in any order and possibly repeated. Leave them unchanged until the call ends.</summary>
+    public IReadOnlyList<ReadOnlyMemory<byte>> Keys { get; init; } =
+        Keys ?? throw new ArgumentNullException(nameof(Keys));
+
     /// <summary>Gets the size of the values, in bytes, at which the read ends. It always includes the first key. By
     /// default there is no limit.</summary>
     public long MaxBytes { get; init; } = long.MaxValue;
