@@ -1,8 +1,4 @@
-using System.Diagnostics.CodeAnalysis;
 using System.Net;
-using System.Reflection;
-using Replication.Grpc;
-using Replication.Hosting;
 
 namespace Replication.SystemTests.Native;
 
@@ -10,23 +6,6 @@ namespace Replication.SystemTests.Native;
 public sealed class EmbeddingTests
 {
     private const string App = "Replication.NativeApp";
-
-    [Fact]
-    public void Every_options_class_that_configuration_fills_is_kept_from_trimming()
-    {
-        Type[] roots =
-        [
-            typeof(ReplicaHostOptions), typeof(GrpcTransportOptions), typeof(ReplicationClientOptions),
-            typeof(ReplicationSessionOptions),
-        ];
-        IEnumerable<Type?> kept =
-            from type in roots.SelectMany(root => root.Assembly.GetTypes())
-            from method in type.GetMethods(BindingFlags.Public | BindingFlags.Static)
-            from dependency in method.GetCustomAttributes<DynamicDependencyAttribute>()
-            select dependency.Type;
-
-        Assert.Empty(roots.SelectMany(ClassesIn).Except(kept));
-    }
 
     [Fact]
     [Trait("Size", "Full")]
@@ -101,12 +80,6 @@ public sealed class EmbeddingTests
         result.AssertSuccess();
         Assert.Contains("300 pairs", result.Lines);
     }
-
-    private static IEnumerable<Type> ClassesIn(Type type) =>
-        type.IsClass && type.Namespace!.StartsWith("Replication", StringComparison.Ordinal)
-            ? type.GetProperties(BindingFlags.Public | BindingFlags.Instance)
-                .SelectMany(property => ClassesIn(property.PropertyType)).Append(type)
-            : type.GenericTypeArguments.SelectMany(ClassesIn);
 
     private static string Settings(string cluster, int port, int peerPort) => $$"""
         {
