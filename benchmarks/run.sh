@@ -2,18 +2,16 @@
 # Builds and runs one benchmark: benchmarks/run.sh COMMAND [OPTION...]. benchmarks/README.md lists the commands.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
-tools=$PWD/artifacts/benchmark-tools
-PATH=$PATH:$tools/usr/bin:$tools/usr/sbin
+peers=${PEERS:-$PWD/artifacts/benchmark-peers}
+PATH=$peers/bin:$PATH
 
-# Takes PROGRAM:PACKAGE pairs. Unpacking a Debian package needs no root, and starts no service.
+# Debian gets the programs of its release 13. Other systems must have them on the PATH.
 need() {
-    for pair in "$@"; do
-        type -P "${pair%:*}" > /dev/null && continue
-        mkdir -p "$tools"
-        (cd "$tools" && apt-get download -qq "${pair#*:}" && dpkg -x "${pair#*:}"_*.deb . && rm ./*.deb) || {
-            echo "${pair%:*} is missing. Put it on the PATH or, on Debian, run 'apt-get update'." >&2
-            exit 3
-        }
+    if [[ ! -d $peers/bin ]] && grep -qsx ID=debian /etc/os-release; then
+        benchmarks/fetch-peers.sh "$peers"
+    fi
+    for program in "$@"; do
+        type -P "$program" > /dev/null || { echo "$program is missing. Put it on the PATH." >&2 && exit 3; }
     done
 }
 
@@ -50,7 +48,7 @@ case ${1:-} in
         ;;
     calls) run ServiceCalls "${@:2}" ;;
     page)
-        need etcd:etcd-server etcdctl:etcd-client nats-server:nats-server time:time
+        need etcd etcdctl nats-server valkey-server time
         if [[ $* != *--native* && $* != *--help* ]]; then
             publish_native
             set -- "$@" --native artifacts/native
@@ -61,8 +59,14 @@ case ${1:-} in
         fi
         run Load "$@"
         ;;
-    load) need etcd:etcd-server && run Load "${@:2}" ;;
-    catch-up) need etcd:etcd-server && run Load "$@" ;;
+    load)
+        need etcd
+        run Load "${@:2}"
+        ;;
+    catch-up)
+        need etcd
+        run Load "$@"
+        ;;
     standby) run Load "$@" ;;
     scale) run Embedded "$@" ;;
     federation) run FederatedReads "${@:2}" ;;

@@ -64,6 +64,26 @@ public class PageTests
         Assert.Matches("backlog.*met.*\n.*first copy.*MISSED.*\n.*RPO.*MISSED", PageText.Targets(results));
     }
 
+    [Fact]
+    public void Cpu_time_is_per_byte_and_the_last_release_is_printed_but_not_on_the_page()
+    {
+        Dictionary<string, List<double>> samples = [];
+        foreach ((string system, double rate) in new[] { ("replication", 300), ("baseline", 200), ("valkey", 100) })
+        {
+            samples[$"append/{system}"] = [rate];
+            samples[$"append/{system}/cpu"] = [768 / rate];
+            samples[$"append/{system}/client-cpu"] = [0.512];
+        }
+
+        PageResults results = new(new() { ["streams"] = new("commit a", 0, samples) });
+        string page = PageText.Render("<!-- generated: streams --><!-- end -->", results);
+
+        Assert.Contains("| 256-byte appends | 10.0 + 2.0 | 30.0 + 2.0 |", page, StringComparison.Ordinal);
+        Assert.DoesNotContain("release", page, StringComparison.OrdinalIgnoreCase);
+        Assert.Matches(
+            @"(?s)Valkey \| 3.00.*last release \| 1.50 .* 2 \| MISSED.* 15.0 \+ 2.0", PageText.Targets(results));
+    }
+
     [Theory]
     [InlineData("replication")]
     [InlineData("Replication.Cli.dll")]

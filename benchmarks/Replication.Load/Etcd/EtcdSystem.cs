@@ -70,7 +70,7 @@ internal sealed class EtcdSystem(LoadOptions options) : IElectedSystem
         }
     }
 
-    /// <summary>Compacts the history. That also drops a buffer that writes have grown, and each read copies.</summary>
+    /// <summary>Compacts the history, which etcd does not do by default.</summary>
     public async Task PrepareAsync()
     {
         using GrpcUnary grpc = new((await WaitForLeaderAsync()).ClientAddress, Patience);

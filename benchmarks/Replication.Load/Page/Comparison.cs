@@ -44,7 +44,7 @@ internal sealed record Comparison(string Label, string Figure, string Other, dou
     [
         WithEtcd("Puts/s, 1 client", "put-1", 1.8),
         WithEtcd("Puts/s, 256 clients", "put-256", 4.5),
-        WithEtcd("Puts/s, pipelined", "put-4x64", 10),
+        WithEtcd("Puts/s, pipelined", "pipelined", 7),
         WithEtcd("Gets/s, 256 clients", "get", 7),
         WithEtcd("100-key scans/s, 256 clients", "scan", 2),
         WithEtcd("Puts/s of one writer, each delivered to 1,000 watchers", "watch", 1.5),
@@ -91,18 +91,38 @@ internal sealed record Comparison(string Label, string Figure, string Other, dou
 
     public static Comparison[] Streams { get; } =
     [
-        new("256-byte appends/s, against JetStream", "append/replication", "append/jetstream", 1.5),
+        new("256-byte appends/s, against JetStream", "append/replication", "append/jetstream", 6),
+        new("256-byte appends/s, against Valkey", "append/replication", "append/valkey"),
+        new("Pipelined puts/s, against Valkey", "pipelined/replication", "pipelined/valkey"),
         new("Records replayed/s, against JetStream", "replay/replication", "replay/jetstream", 1.5),
         new("Records imported/s, against batched puts", "import/tool", "import/batches", 0.8),
     ];
 
     public static Comparison[] LargeRecords { get; } =
     [
-        .. LargeRecordsPart.SizesKiB.Select(size => new Comparison(
-            $"MB/s of {size} KiB records, against three plain files", $"large-{size}/replication",
-            $"large-{size}/files", size == 16 ? 0.8 : 0)),
-        .. LargeRecordsPart.SizesKiB.Select(
-            size => WithBaseline($"MB/s of {size} KiB records, against the last release", $"large-{size}", 0)),
+        .. from medium in LargeRecordsPart.Media
+           from size in LargeRecordsPart.SizesKiB
+           let figure = $"{medium.Figure}-{size}"
+           select new Comparison($"MB/s of {size} KiB records{medium.Label}, against three plain files",
+               $"{figure}/replication", $"{figure}/files", medium.Label is not "" ? 0 : size < 4 ? 0.5 : 0.8),
+    ];
+
+    /// <summary>Gets the comparisons with the last release that the command prints, and the page does not show.
+    /// </summary>
+    public static Comparison[] Progress { get; } =
+    [
+        WithBaseline("Pipelined puts/s, against the last release", "pipelined", 1.7),
+        WithBaseline("256-byte appends/s, against the last release", "append", 2),
+        WithBaseline("Records replayed/s, against the last release", "replay", 0.9),
+        .. from medium in LargeRecordsPart.Media
+           from size in LargeRecordsPart.SizesKiB
+           select WithBaseline(
+               $"MB/s of {size} KiB records{medium.Label}, against the last release", $"{medium.Figure}-{size}", 0),
+        .. from distance in LatencyPart.Distances
+           from load in LatencyPart.Loads
+           let figure = $"{distance.Name}-{load.Name}"
+           select new Comparison($"{distance.Label}: {load.Label}, median against the last release",
+               $"{figure}/replication/p50", $"{figure}/baseline/p50", 0.95, IsTime: true),
     ];
 
     public static Comparison[] Embedded { get; } =

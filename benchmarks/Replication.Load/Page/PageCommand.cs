@@ -25,7 +25,8 @@ internal static class PageCommand
                 string.Join(',', PartProcess.Parts.Keys)),
             Symbols.Flag("--trial", $"Writes to {TrialFolder}. --native may then be Replication.Cli.dll."),
             Symbols.Flag("--smoke", "A trial with tiny loads, whose figures mean nothing."),
-            Symbols.Number("--minutes", "Time limit of the run. One part may use a quarter of it.", 1, 600, 58),
+            Symbols.Text("--only", "case", "A trial of one case: a distance such as zone, or a record size in KiB."),
+            Symbols.Number("--minutes", "Time limit of the run. One part may use a quarter of it.", 1, 600, 65),
         };
         command.SetAction(line => RunAsync(line));
         return command;
@@ -34,7 +35,8 @@ internal static class PageCommand
     private static async Task<int> RunAsync(ParseResult line)
     {
         bool isSmoke = line.GetValue<bool>("--smoke");
-        bool isTrial = isSmoke || line.GetValue<bool>("--trial");
+        string only = line.GetValue<string>("--only") ?? "";
+        bool isTrial = isSmoke || only is not "" || line.GetValue<bool>("--trial");
         string tool = ServerProcess.Find(line.GetRequiredValue<string>("--native"));
         string baseline = line.GetValue<string>("--baseline") is { } path ? ServerProcess.Find(path) : "";
         string[] names = [.. line.GetRequiredValue<string>("--parts").Split(',').Except(["none"])
@@ -64,7 +66,7 @@ internal static class PageCommand
             Stopwatch clock = Stopwatch.StartNew();
             using var partStop = CancellationTokenSource.CreateLinkedTokenSource(stop.Token);
             partStop.CancelAfter(limit / 4);
-            if (await PartProcess.RunAsync(name, tool, baseline, isSmoke, partStop.Token) is { } result)
+            if (await PartProcess.RunAsync(name, tool, baseline, isSmoke, only, partStop.Token) is { } result)
             {
                 results.Parts[name] = result with { Source = source, Baseline = Baseline };
                 missing.Remove(name);
@@ -76,7 +78,9 @@ internal static class PageCommand
         }
 
         Write(root, results);
-        Console.WriteLine($"\n{PageText.Targets(results)}\n\nWrote {Path.Combine(root, PagePath)}.");
+        PageResults measured = names is [] ? results
+            : new(new(names.Except(missing).ToDictionary(name => name, name => results.Parts[name])));
+        Console.WriteLine($"\n{PageText.Targets(measured)}\n\nWrote {Path.Combine(root, PagePath)}.");
         if (missing.Count > 0)
         {
             Console.WriteLine($"Some parts were not measured. Repeat with --parts {string.Join(',', missing)}");

@@ -12,7 +12,8 @@ internal static class PageText
     public static string Render(string page, PageResults results) => Fill(page, block => Generate(block, results));
 
     public static string Targets(PageResults results) =>
-        Table("Figure | Ratio | Target | Result", RatioTargets(results).Concat(RpoTargets(results)));
+        Table("Figure | Ratio | Target | Result", RatioTargets(results).Concat(RpoTargets(results)))
+        + CpuCost.Table([.. CpuCost.Puts, .. CpuCost.Streams, .. CpuCost.LargeRecords], results, showsBaseline: true);
 
     private static IEnumerable<string> RpoTargets(PageResults results) =>
         from data in CopiedData.All
@@ -24,9 +25,12 @@ internal static class PageText
         from row in Comparison.Etcd.Concat([.. Comparison.Variants, .. Comparison.Streams, .. Comparison.Embedded])
             .Concat([.. Comparison.Watchers, .. Comparison.Encryption, .. Comparison.EtcdApi, .. Comparison.Lists])
             .Concat([.. Comparison.Distant, .. Comparison.Standby, .. Comparison.Release, .. Comparison.LargeRecords])
-        let ratio = PageResults.Median(row.Ratios(results))
-        where row.Target > 0 && !double.IsNaN(ratio)
-        select $"{row.Label} | {ratio:N2} | {row.Target} | {(ratio >= row.Target ? "met" : "MISSED")}";
+            .Concat(Comparison.Progress)
+        let ratios = row.Ratios(results)
+        where ratios is not []
+        let ratio = PageResults.Median(ratios)
+        select $"{row.Label} | {ratio:N2} ({ratios.Min():N2} to {ratios.Max():N2}) | "
+            + (row.Target == 0 ? "|" : $"{row.Target} | {(ratio >= row.Target ? "met" : "MISSED")}");
 
     private static string? Generate(string block, PageResults results) => block switch
     {
@@ -42,9 +46,10 @@ internal static class PageText
         "variants" => Compare("Puts/s, 256 clients | With | Without", Comparison.Variants, results),
         "watchers" => Compare("CPU per put on all nodes, µs | With | Without", Comparison.Watchers, results),
         "encryption" => Compare("256 clients | With | Without", Comparison.Encryption, results),
-        "streams" => Compare("Workload | Replication | Other", Comparison.Streams, results) + ImportMemory(results),
+        "streams" => Compare("Workload | Replication | Other", Comparison.Streams, results)
+            + CpuCost.Table([.. CpuCost.Streams, .. CpuCost.Puts], results) + ImportMemory(results),
         "large-records" => Compare("Workload | Replication | Other", Comparison.LargeRecords, results)
-            + $"\n\n{WrittenBytes(results)}",
+            + CpuCost.Table(CpuCost.LargeRecords, results) + $"\n\n{WrittenBytes(results)}",
         "embedded" => Compare("Workload | Replication | dotNext", Comparison.Embedded, results),
         "size" => Sizes(results) + Chart(results, "size", "Cost against data size", Charts.SizeFile),
         "scale-out" => results.Parts.ContainsKey(block) ? ScaleOut(results) : Missing,
@@ -137,10 +142,9 @@ internal static class PageText
     }
 
     private static string WrittenBytes(PageResults results) => Table(
-        "Bytes that a node writes per byte appended | Replication | The last release",
-        LargeRecordsPart.SizesKiB.Select(size => $"{size} KiB records "
-            + $"| {results[$"large-{size}-written/replication"]:N2} "
-            + $"| {results[$"large-{size}-written/baseline"]:N2}"));
+        "Bytes that a node writes per byte appended | Replication",
+        LargeRecordsPart.SizesKiB.Select(
+            size => $"{size} KiB records | {results[$"large-{size}-written/replication"]:N2}"));
 
     private static string ImportMemory(PageResults results) => !results.Parts.ContainsKey("import") ? ""
         : $"\n\nThe importing process peaked at {results.Samples("import/memory").Max():N0} MiB for "

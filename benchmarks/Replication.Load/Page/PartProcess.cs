@@ -4,7 +4,6 @@ using System.Text.Json;
 using KvProcesses.Workloads;
 using Replication.Load.Parts;
 using Replication.Load.Standby;
-using Replication.TestSupport;
 
 namespace Replication.Load.Page;
 
@@ -12,6 +11,7 @@ namespace Replication.Load.Page;
 internal static class PartProcess
 {
     private const string ResultFile = "result.json";
+    private const string TmpfsPart = "large-records-tmpfs";
 
     public static OrderedDictionary<string, Func<PartRun, Task>> Parts { get; } = new()
     {
@@ -27,14 +27,16 @@ internal static class PartProcess
         ["write-memory"] = BaselineParts.WriteMemoryAsync,
         ["release"] = BaselineParts.LoopbackAsync,
         ["puts"] = StoreParts.PutsAsync,
+        ["pipelined"] = StoreParts.PipelinedAsync,
         ["reads"] = StoreParts.ReadsAsync,
         ["watches"] = StoreParts.WatchesAsync,
         ["etcd-api"] = EtcdApiPart.RunAsync,
         ["start"] = StartParts.FifthSecondAsync,
         ["shell"] = StartParts.ShellAsync,
         ["failover"] = StartParts.FailoverAsync,
-        ["streams"] = StreamParts.JetStreamAsync,
-        ["large-records"] = LargeRecordsPart.RunAsync,
+        ["streams"] = StreamParts.SmallRecordsAsync,
+        ["large-records"] = run => LargeRecordsPart.RunAsync(run, LargeRecordsPart.Media[0].Figure),
+        [TmpfsPart] = run => LargeRecordsPart.RunAsync(run, LargeRecordsPart.Media[1].Figure),
         ["import"] = ImportPart.RunAsync,
         ["embedded"] = EmbeddedPart.RunAsync,
         ["variants"] = StoreParts.VariantsAsync,
@@ -52,20 +54,37 @@ internal static class PartProcess
         Argument<string> baseline = new("baseline");
         Argument<string> folder = new("folder");
         Argument<bool> smoke = new("smoke");
-        Command command = new("part") { name, tool, baseline, folder, smoke };
+        Argument<string> only = new("only");
+        Command command = new("part") { name, tool, baseline, folder, smoke, only };
         command.Hidden = true;
         command.SetAction(line => MeasureAsync(line.GetRequiredValue(name), new PartRun(line.GetRequiredValue(tool),
-            line.GetRequiredValue(baseline), line.GetRequiredValue(folder), line.GetValue(smoke))));
+            line.GetRequiredValue(baseline), line.GetRequiredValue(folder), line.GetValue(smoke))
+        {
+            Only = line.GetRequiredValue(only),
+        }));
         return command;
     }
 
     /// <returns>Null if the part failed, or was stopped.</returns>
     public static async Task<PartResult?> RunAsync(
-        string name, string tool, string baseline, bool isSmoke, CancellationToken stop)
+        string name, string tool, string baseline, bool isSmoke, string only, CancellationToken stop)
     {
-        using TemporaryDirectory folder = new("replication-page");
-        using Process part = Process.Start(
-            "dotnet", [typeof(PartProcess).Assembly.Location, "part", name, tool, baseline, folder.Path, $"{isSmoke}"]);
+        string parent = name == TmpfsPart ? "/dev/shm" : Path.GetTempPath();
+        string folder = Directory.CreateDirectory(Path.Combine(parent, $"replication-page-{Guid.NewGuid()}")).FullName;
+        try
+        {
+            return await RunAsync([name, tool, baseline, folder, $"{isSmoke}", only], name, folder, stop);
+        }
+        finally
+        {
+            Directory.Delete(folder, recursive: true);
+        }
+    }
+
+    private static async Task<PartResult?> RunAsync(
+        string[] arguments, string name, string folder, CancellationToken stop)
+    {
+        using Process part = Process.Start("dotnet", [typeof(PartProcess).Assembly.Location, "part", .. arguments]);
         await part.WaitForExitAsync(stop).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         if (!part.HasExited)
         {
@@ -78,7 +97,7 @@ internal static class PartProcess
         }
 
         return part.ExitCode != 0 ? null : JsonSerializer.Deserialize<PartResult>(
-            await File.ReadAllTextAsync(Path.Combine(folder.Path, ResultFile), CancellationToken.None));
+            await File.ReadAllTextAsync(Path.Combine(folder, ResultFile), CancellationToken.None));
     }
 
     private static async Task<int> MeasureAsync(string name, PartRun run)

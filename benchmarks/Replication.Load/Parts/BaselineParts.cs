@@ -7,7 +7,7 @@ namespace Replication.Load.Parts;
 /// <summary>The parts that compare a store's throughput with that of the last release.</summary>
 internal static class BaselineParts
 {
-    private static readonly Workload Pipelined = StoreParts.Puts with { Clients = new(256, 4) };
+    private static readonly Workload Pipelined = StoreParts.Pipelined;
 
     public static async Task LoopbackAsync(PartRun run)
     {

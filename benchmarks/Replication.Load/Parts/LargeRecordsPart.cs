@@ -10,25 +10,29 @@ internal static class LargeRecordsPart
 {
     private const int BatchKiB = 960;
     private const int InFlight = 4;
+    private const string LogName = "events";
 
     public static int[] SizesKiB { get; } = [1, 4, 16, 256];
 
-    public static async Task RunAsync(PartRun run)
+    /// <summary>Gets where the data is written: to the disk, or to tmpfs.</summary>
+    public static (string Figure, string Label)[] Media { get; } = [("large", ""), ("tmpfs", " on tmpfs")];
+
+    public static async Task RunAsync(PartRun run, string medium)
     {
-        string[] logs = [.. SizesKiB.Select(LogOf)];
-        (string Name, ReplicationSystem System)[] systems =
-            await run.StartWithBaselineAsync("--logs", string.Join(',', logs));
-        foreach (int size in SizesKiB)
+        foreach (int size in run.Cases(SizesKiB, size => $"{size}"))
         {
             ReadOnlyMemory<byte>[] records =
                 [.. Enumerable.Range(0, BatchKiB / size).Select(number => Records.At(number, size << 10))];
-            using Target own = await Target.ConnectAsync(systems[0], LogOf(size), records);
-            using Target last = await Target.ConnectAsync(systems[1], LogOf(size), records);
-            await CompareAsync(run, $"large-{size}", records, own, last);
+            (string Name, ReplicationSystem System)[] systems = await run.StartWithBaselineAsync("--logs", LogName);
+            using Target own = await Target.ConnectAsync(systems[0], LogName, records);
+            using Target last = await Target.ConnectAsync(systems[1], LogName, records);
+            await CompareAsync(run, $"{medium}-{size}", records, own, last);
+
+            // The data of one size takes about 5 GB.
+            await run.StopAllAsync();
+            Array.ForEach(Directory.GetFiles(run.Folder), File.Delete);
         }
     }
-
-    private static string LogOf(int size) => $"events{size}";
 
     private static async Task CompareAsync(
         PartRun run, string figure, ReadOnlyMemory<byte>[] records, params Target[] targets)
@@ -51,7 +55,6 @@ internal static class LargeRecordsPart
 
             long[] before = target.WrittenBytes();
             await run.MeasureAsync($"{figure}/{target.Name}", bytes / 1e6, () => target.AppendAsync(batches));
-            await run.SettleAsync();
             run.Record(
                 $"{figure}-written/{target.Name}",
                 target.WrittenBytes().Zip(before, (after, first) => after - first).Max() / bytes);

@@ -28,7 +28,8 @@ internal static class LatencyPart
 
     public static async Task RunAsync(PartRun run)
     {
-        foreach ((string distance, _, double roundTrip) in Distances)
+        (string Name, string Label, double RoundTrip)[] distances = run.Cases(Distances, each => each.Name);
+        foreach ((string distance, _, double roundTrip) in distances)
         {
             InjectedDelays delays = new(Peer: roundTrip, Flush: FlushMilliseconds);
             run.Options = PartRun.OptionsFor(run.Count(5000)) with { Delays = delays };
@@ -36,7 +37,7 @@ internal static class LatencyPart
                 [.. await run.StartWithBaselineAsync(), ("etcd", await run.StartEtcdAsync())];
             await Task.WhenAll(systems.Select(each =>
                 Scenario.FillAsync(each.System, "key", run.Options.PutKeys, Gets.ValueBytes, batchSize: 128)));
-            if (distance == Distances[0].Name)
+            if (distance == distances[0].Name)
             {
                 await run.WarmUpAsync(2, [.. systems.Select(each => new Subject("", each.System, StoreParts.Gets))]);
             }

@@ -2,6 +2,8 @@ using System.Diagnostics;
 using Replication.Load.Etcd;
 using Replication.Load.Measuring;
 using Replication.Load.Systems;
+using Replication.Load.Valkey;
+using Replication.Tooling;
 
 namespace Replication.Load.Parts;
 
@@ -11,7 +13,7 @@ internal sealed record Subject(string Figure, ILoadedSystem System, Workload Loa
 /// <summary>The servers and samples of one part of the performance page.</summary>
 internal sealed class PartRun(string tool, string baseline, string folder, bool isSmoke)
 {
-    private readonly List<(ILoadedSystem System, string Folder)> _systems = [];
+    private readonly List<(IServers System, string Folder)> _systems = [];
 
     public string Tool => tool;
 
@@ -22,6 +24,9 @@ internal sealed class PartRun(string tool, string baseline, string folder, bool 
     public string Folder => folder;
 
     public bool IsSmoke => isSmoke;
+
+    /// <summary>Gets the only case to measure in a part that has several; empty for all.</summary>
+    public string Only { get; init; } = "";
 
     public LoadOptions Options { get; set; } = OptionsFor(isSmoke ? 1000 : 100_000);
 
@@ -39,6 +44,13 @@ internal sealed class PartRun(string tool, string baseline, string folder, bool 
         {
             throw new InvalidOperationException(failure);
         }
+    }
+
+    /// <summary>Selects the cases to measure.</summary>
+    public T[] Cases<T>(T[] all, Func<T, string> nameOf)
+    {
+        string? only = Only is "" ? null : Symbols.ToChoice("--only", Only, [.. all.Select(nameOf)]);
+        return [.. all.Where(each => only is null || nameOf(each) == only)];
     }
 
     /// <summary>Scales an amount of work down for a smoke run.</summary>
@@ -87,8 +99,15 @@ internal sealed class PartRun(string tool, string baseline, string folder, bool 
         return etcd;
     }
 
+    public async Task<ValkeySystem> StartValkeyAsync()
+    {
+        ValkeySystem valkey = await StartAsync(new ValkeySystem());
+        Versions.Add($"Valkey {valkey.Version}");
+        return valkey;
+    }
+
     public async Task<T> StartAsync<T>(T system)
-        where T : ILoadedSystem
+        where T : IServers
     {
         _systems.Add((system, Directory.CreateDirectory(Path.Combine(folder, $"{_systems.Count}")).FullName));
         await system.StartAsync(_systems[^1].Folder);
@@ -97,7 +116,7 @@ internal sealed class PartRun(string tool, string baseline, string folder, bool 
 
     public async Task StopAllAsync()
     {
-        foreach ((ILoadedSystem system, string data) in _systems)
+        foreach ((IServers system, string data) in _systems)
         {
             await system.DisposeAsync();
             Directory.Delete(data, recursive: true);
@@ -127,15 +146,20 @@ internal sealed class PartRun(string tool, string baseline, string folder, bool 
             SystemReport.Median(Samples[subject.Figure]) > 0, $"{subject.Figure}: most passes completed no call."));
     }
 
-    /// <summary>Records the rate of an amount of work.</summary>
+    /// <summary>Records the rate of an amount of work, and the microseconds of CPU time for each unit of it.</summary>
+    /// <remarks>The servers' time is that of the busiest cluster, and includes what it finishes afterward.</remarks>
     public async Task MeasureAsync(string figure, double amount, Func<Task> work)
     {
         await SettleAsync();
+        TimeSpan[] servers = [.. _systems.Select(each => each.System.Times().All)];
         TimeSpan before = Environment.CpuUsage.TotalTime;
         Stopwatch clock = Stopwatch.StartNew();
         await work();
         Record(figure, amount / clock.Elapsed.TotalSeconds);
         Record(figure + "/client-cpu", (Environment.CpuUsage.TotalTime - before).TotalMicroseconds / amount);
+        await SettleAsync();
+        TimeSpan busiest = _systems.Zip(servers, (each, first) => each.System.Times().All - first).Max();
+        Record(figure + "/cpu", busiest.TotalMicroseconds / amount);
     }
 
     public Task<ThroughputResult> LoadAsync(Subject subject, TimeSpan warmUp, TimeSpan duration) =>

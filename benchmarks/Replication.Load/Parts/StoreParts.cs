@@ -9,6 +9,7 @@ namespace Replication.Load.Parts;
 internal static class StoreParts
 {
     public static readonly Workload Puts = new(StoreCall.Put, new(256, 0), 256);
+    public static readonly Workload Pipelined = Puts with { Clients = new(256, 4) };
     public static readonly Workload Gets = Puts with { Operation = StoreCall.Get, MustFind = true };
 
     /// <summary>The numbers of clients in the latency chart.</summary>
@@ -17,15 +18,29 @@ internal static class StoreParts
     public static async Task PutsAsync(PartRun run)
     {
         Func<string, Workload, Subject[]> both = await StartBothAsync(run, fill: true);
-        Subject[] pipelined = both("put-4x64", Puts with { Clients = new(256, 4) });
-        await run.WarmUpAsync(4, [.. pipelined, .. both("warm-up", Puts)]);
+        await run.WarmUpAsync(6, both("warm-up", Puts));
         foreach (int clients in Curve)
         {
             await run.CompareAsync(passes: clients is 1 or 256 ? 5 : 3, seconds: clients == 256 ? 2.5 : 1,
                 both($"put-{clients}", Puts with { Clients = new(clients, 0) }));
         }
+    }
 
-        await run.CompareAsync(passes: 5, seconds: 2, pipelined);
+    public static async Task PipelinedAsync(PartRun run)
+    {
+        (string Name, ILoadedSystem System)[] systems =
+        [
+            .. await run.StartWithBaselineAsync(), ("etcd", await run.StartEtcdAsync()),
+            ("valkey", await run.StartValkeyAsync()),
+        ];
+        foreach ((_, ILoadedSystem system) in systems)
+        {
+            await Scenario.FillAsync(system, "key", run.Options.PutKeys, Puts.ValueBytes, batchSize: 64);
+        }
+
+        Subject[] subjects = [.. systems.Select(each => new Subject($"pipelined/{each.Name}", each.System, Pipelined))];
+        await run.WarmUpAsync(4, subjects);
+        await run.CompareAsync(passes: 5, seconds: 2.5, subjects);
     }
 
     public static async Task ReadsAsync(PartRun run)

@@ -1,4 +1,5 @@
 using Replication.Load.Streams;
+using Replication.Load.Systems;
 
 namespace Replication.Load.Parts;
 
@@ -7,34 +8,39 @@ internal static class StreamParts
 {
     private const string LogName = "events";
 
-    public static async Task JetStreamAsync(PartRun run)
+    public static async Task SmallRecordsAsync(PartRun run)
     {
-        using ReplicationClient client = await StartAsync(run);
-        await using JetStream jetStream = new();
-        await jetStream.StartAsync(run.Folder);
+        (string Name, ReplicationSystem System)[] builds = await run.StartWithBaselineAsync("--logs", LogName);
+        using ReplicationClient own = await ConnectAsync(builds[0].System);
+        using ReplicationClient last = await ConnectAsync(builds[1].System);
+        JetStream jetStream = await run.StartAsync(new JetStream());
         run.Versions.Add($"NATS {jetStream.Version}");
-        EventStream[] streams = [new LogStream(client.ReplicatedLog(LogName)), jetStream];
+        ValkeyStream valkey = new(await run.StartValkeyAsync());
+        EventStream[] replayed =
+        [
+            new LogStream(own.ReplicatedLog(LogName)), new LogStream(last.ReplicatedLog(LogName), builds[1].Name),
+            jetStream,
+        ];
         int count = run.Count(150_000);
-        foreach (EventStream stream in streams)
+        foreach (EventStream stream in replayed.Append(valkey))
         {
             await stream.AppendAsync(count);
             await stream.ReplayAsync();
         }
 
-        foreach (EventStream stream in run.InTurn(3, streams))
+        foreach (EventStream stream in run.InTurn(5, replayed.Append(valkey)))
         {
             await run.MeasureAsync($"append/{stream.Name}", count, () => stream.AppendAsync(count));
         }
 
-        foreach (EventStream stream in run.InTurn(3, streams))
+        // Valkey reads from memory, so its replay is only a check.
+        await valkey.ReplayAsync();
+        foreach (EventStream stream in run.InTurn(3, replayed))
         {
             await run.MeasureAsync($"replay/{stream.Name}", stream.Count, stream.ReplayAsync);
         }
     }
 
-    private static async Task<ReplicationClient> StartAsync(PartRun run) => new(new()
-    {
-        Endpoints = { await (await run.StartReplicationAsync("--logs", LogName)).LeaderAsync() },
-        CallTimeout = TimeSpan.FromMinutes(1),
-    });
+    private static async Task<ReplicationClient> ConnectAsync(ReplicationSystem system) =>
+        new(new() { Endpoints = { await system.LeaderAsync(LogName) }, CallTimeout = TimeSpan.FromMinutes(1) });
 }

@@ -1,9 +1,9 @@
 namespace Replication.Load.Streams;
 
-/// <summary>The same ordered, pipelined load for the log of either system.</summary>
+/// <summary>The same ordered, pipelined load for the log of every system.</summary>
 internal abstract class EventStream(string name)
 {
-    protected const int RecordBytes = 256;
+    public const int RecordBytes = 256;
     protected const int InFlight = 4096;
 
     public string Name => name;

@@ -9,16 +9,17 @@ using Replication.TestSupport;
 namespace Replication.Load.Streams;
 
 /// <summary>A file stream with three replicas on three NATS servers, and a client of its leader.</summary>
-internal sealed class JetStream() : EventStream("jetstream"), IAsyncDisposable
+internal sealed class JetStream() : EventStream("jetstream"), IServers
 {
     private const string Subject = "events";
     private readonly List<Process> _servers = [];
     private NatsConnection? _connection;
     private NatsJSContext? _context;
+    private int _leader;
 
     public string Version => _connection!.ServerInfo!.Version;
 
-    public async Task StartAsync(string folder)
+    public async Task StartAsync(string directory)
     {
         IReadOnlyList<int> ports = FreePorts.Take(6);
         string[] routes = [.. ports.Skip(3).Select(port => $"nats://127.0.0.1:{port}")];
@@ -27,15 +28,18 @@ internal sealed class JetStream() : EventStream("jetstream"), IAsyncDisposable
             _servers.Add(Process.Start("nats-server",
             [
                 "--name", $"{i}", "--addr", "127.0.0.1", "--port", $"{ports[i]}", "--jetstream",
-                "--store_dir", Path.Combine(folder, $"nats{i}"), "--log", Path.Combine(folder, $"nats{i}.log"),
+                "--store_dir", Path.Combine(directory, $"nats{i}"), "--log", Path.Combine(directory, $"nats{i}.log"),
                 "--cluster_name", "benchmark", "--cluster", routes[i], "--routes", string.Join(',', routes),
             ]));
         }
 
-        _connection = Connect(ports[await CreateStreamAsync(ports[0])], TimeSpan.FromMinutes(1));
+        _leader = await CreateStreamAsync(ports[0]);
+        _connection = Connect(ports[_leader], TimeSpan.FromMinutes(1));
         await _connection.ConnectAsync();
         _context = new NatsJSContext(_connection);
     }
+
+    public ServerTimes Times() => new(ServerProcess.TimeOf(_servers), ServerProcess.TimeOf(_servers[_leader]));
 
     public override Task AppendAsync(int count) => PipelineAsync(
         count,

@@ -1,7 +1,7 @@
 namespace Replication.Load.Streams;
 
 /// <summary>A replicated log, written through a producer with default options.</summary>
-internal sealed class LogStream(IReplicatedLog log) : EventStream("replication")
+internal sealed class LogStream(IReplicatedLog log, string name = "replication") : EventStream(name)
 {
     public override async Task AppendAsync(int count)
     {

@@ -2,8 +2,8 @@ using Replication.Load.Measuring;
 
 namespace Replication.Load.Systems;
 
-/// <summary>Three nodes on loopback with their data on disk, as the measurements see them.</summary>
-internal interface ILoadedSystem : IAsyncDisposable
+/// <summary>The servers of a key-value store, as the measurements see them.</summary>
+internal interface ILoadedSystem : IServers
 {
     string Name { get; }
 
@@ -13,18 +13,12 @@ internal interface ILoadedSystem : IAsyncDisposable
     /// <summary>Gets what its clients can ask for.</summary>
     IReadOnlyList<StoreCall> Operations { get; }
 
-    /// <summary>Starts three fresh nodes and waits for a leader.</summary>
-    Task StartAsync(string directory);
-
     /// <summary>Does the maintenance, outside the measured time, that a load benefits from.</summary>
     Task PrepareAsync() => Task.CompletedTask;
 
     /// <summary>Makes clients for one measurement, which talk to the node that leads now or to one that follows it;
     /// disposing them closes their connections.</summary>
     Task<IClients> ConnectAsync(Workload load);
-
-    /// <summary>Gets the processor time of the server processes that live.</summary>
-    ServerTimes Times();
 }
 
 /// <summary>Processor time used so far.</summary>

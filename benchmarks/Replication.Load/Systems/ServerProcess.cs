@@ -39,4 +39,6 @@ internal static class ServerProcess
         process.Refresh();
         return process.TotalProcessorTime;
     }
+
+    public static TimeSpan TimeOf(IEnumerable<Process> processes) => new(processes.Sum(each => TimeOf(each).Ticks));
 }
