@@ -61,6 +61,7 @@ public sealed class ManualProgramTests : Applications
         Assert.Equal("tea", await CacheProgram.RunAsync(In("cache")));
         Assert.Equal("EUR", await SettingsProgram.RunAsync(In("settings")).WaitAsync(Patience));
         Assert.Equal("0 orders", await JobProgram.RunAsync(In("jobs")).WaitAsync(Patience));
+        Assert.Equal("1", await QueueProgram.RunAsync(In("queues")).WaitAsync(Patience));
         Assert.Equal("UniqueViolation email, ada, 1", await IndexProgram.RunAsync(In("indexes")));
         Assert.Equal(5, await StateMachineProgram.RunAsync(In("counter")));
 

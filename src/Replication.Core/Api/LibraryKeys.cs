@@ -11,6 +11,7 @@ internal static class LibraryKeys
     public const string Outbox = "_outbox";
     public const string Handled = "_handled";
     public const string Cache = "_cache";
+    public const string Queues = "_queues";
 
     private static readonly byte[][] Prefixes = Array.ConvertAll(
         [Locks, Elections, Seeded, Outbox, Cache], (string root) => Encoding.UTF8.GetBytes($"{root}/"));
@@ -25,10 +26,15 @@ internal static class LibraryKeys
     /// byte, which is below every character of JSON.</remarks>
     public static bool IsHidden(KeyValueItem item, string prefix) =>
         (prefix.Length <= Handled.Length && IsOfInbox(item.Key.Span))
+        || (prefix.Length <= Queues.Length && IsOfQueue(item.Key.Span))
         || (Array.Exists(Prefixes, own => prefix.Length < own.Length && item.Key.Span.StartsWith(own))
             && !(item.Key.Span.StartsWith(Prefixes[^1]) && item.Value.Span is [>= (byte)'\t', ..]));
 
     // Releases before 0.5 left this prefix to applications, so only keys of the inbox's own form are the library's.
     private static bool IsOfInbox(ReadOnlySpan<byte> key) =>
         key.StartsWith("_handled/"u8) && (key.IndexOf("}/v1/"u8) > 0 || key.IndexOf("}/!position/"u8) > 0);
+
+    // Releases before 0.6 left this prefix to applications.
+    private static bool IsOfQueue(ReadOnlySpan<byte> key) =>
+        key.StartsWith("_queues/"u8) && key.IndexOf("/v1/"u8) > 0 && key.IndexOf("/{"u8) > 0;
 }

@@ -118,6 +118,17 @@ public static class MetricNames
     /// none.</summary>
     public const string OutboxOldestAge = "replication.outbox.oldest_age";
 
+    /// <summary>Gauge, on a primary store's leader: the messages of a queue that are due, and that no handler has. It
+    /// counts up to 100,000. A queue without messages has no series.</summary>
+    public const string QueueBacklog = "replication.queue.backlog";
+
+    /// <summary>Gauge, seconds, on a primary store's leader: how long the oldest of those has been due; 0 if there is
+    /// none.</summary>
+    public const string QueueOldestAge = "replication.queue.oldest_age";
+
+    /// <summary>Gauge, on a primary store's leader: the dead messages of a queue, up to 100,000.</summary>
+    public const string QueueDead = "replication.queue.dead";
+
     /// <summary>Counter, in a consumer's process: the trimmed records that it skipped.</summary>
     public const string ConsumerSkipped = "replication.log.consumer.skipped";
 
@@ -133,6 +144,9 @@ public static class MetricNames
 
     /// <summary>Gauge: 1 if another lineage owns the backup location.</summary>
     public const string BackupSeparateLineage = "replication.backup.separate_lineage";
+
+    /// <summary>Tag: the name of a queue.</summary>
+    public const string QueueName = "replication.queue.name";
 
     /// <summary>Tag: the name of a log's consumer.</summary>
     public const string ConsumerName = "replication.consumer.name";

@@ -28,6 +28,14 @@ internal static class Tracing
 
     public static Activity? Start(string name, ActivityKind kind) => IsOn ? Source.StartActivity(name, kind) : null;
 
+    /// <summary>Starts the span of a handler, in the trace of its record or message if that has one.</summary>
+    /// <remarks>The handler's own spans and logs need the context even if nobody listens to this library.</remarks>
+    public static Activity? StartConsumer(string name, string? traceParent, string? traceState) =>
+        ActivityContext.TryParse(traceParent, traceState, isRemote: true, out ActivityContext parent)
+            ? Source.StartActivity(name, ActivityKind.Consumer, parent)
+                ?? new Activity(name) { TraceStateString = parent.TraceState }.SetParentId(traceParent!).Start()
+            : Start(name, ActivityKind.Consumer);
+
     /// <summary>Tells whether a remote caller's context is valid and would get a span here.</summary>
     public static bool TryContinue(string? traceParent, string? traceState, out ActivityContext parent)
     {

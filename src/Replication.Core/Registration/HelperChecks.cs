@@ -42,9 +42,9 @@ internal static class HelperChecks
     public static StartCheck Consumer(IServiceProvider provider, HelperSource<PartitionedLog> log, string user) =>
         new(log.Name, log.Turns, token => RefuseGatewayAsync(provider, log.Name, log.Turns, user, token));
 
-    /// <summary>Checks that a collection's store has no partitions, since it was not registered with them.</summary>
+    /// <summary>Checks that the store of a collection or queue has no partitions, unless it was added so.</summary>
     /// <remarks>A client routes the calls on single items by itself, so it is not refused.</remarks>
-    public static StartCheck Unpartitioned(IServiceProvider provider, string store, string prefix)
+    public static StartCheck Unpartitioned(IServiceProvider provider, string store, string prefix, string user)
     {
         IWorkTurns turns = WorkTurns.Of<IKeyValueStore>(provider, store);
         return new(store, turns, async token =>
@@ -61,7 +61,7 @@ internal static class HelperChecks
             }
             catch (PartitionedNameException error)
             {
-                return $"Collection '{prefix}' is in store '{store}', which has {error.Partitions} partitions. "
+                return $"{user} is in store '{store}', which has {error.Partitions} partitions. "
                     + $"Register the store only with AddPartitionedStore(\"{store}\", {error.Partitions}).";
             }
         });

@@ -72,7 +72,7 @@ public static class JsonCollectionServiceCollectionExtensions
             {
                 EventLog = outbox is null ? null : HelperSources.Log(services, provider, outbox, user).Registered,
             }.WithUpgrades(upgrades.All).WithIndexes([.. added.Indexes]));
-        StartCheckService.Add(services, provider => HelperChecks.Unpartitioned(provider, store, prefix));
+        StartCheckService.Add(services, provider => HelperChecks.Unpartitioned(provider, store, prefix, user));
         if (codec.Options.ExpiresAfter is not null)
         {
             StartCheckService.Add(

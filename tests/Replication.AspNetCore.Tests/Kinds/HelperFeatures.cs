@@ -18,6 +18,9 @@ internal static class HelperFeatures
 
     public static Feature[] All { get; } =
     [
+        new("[Queues](queues.md)",
+            at => at.Services.AddJsonQueue<string>("shop", $"work-{at.Id}").AddHandler<Worker>(),
+            QueuesAsync) { IsHosted = true },
         new("[Singleton jobs](jobs.md)", at => at.Services.AddSingletonJob<Job>("shop", $"job-{at.Id}"),
             (here, other) => RunsAsync(here, other, "job")) { IsHosted = true },
         new("[Seeds](jobs.md#seeding)", at => at.Services.AddSeedJob<Seed>("shop", $"seed-{at.Id}"),
@@ -52,6 +55,16 @@ internal static class HelperFeatures
         Assert.Single(here.Seen.Concat(other.Seen), what);
         Assert.False(here.Site.IsCopy && here.Seen.Contains(what));
         return here.Site.IsCopy ? OnPrimary : Works;
+    }
+
+    private static async Task<string> QueuesAsync(Service here, Service other)
+    {
+        // A second instance in the same cluster has registered nothing.
+        Service[] senders = here.Site.Kind == StoreKind.ActiveActive ? [here, other] : [WriterOf(here, other)];
+        await Task.WhenAll(senders.SelectMany(
+            at => Ids.Select(id => at.Get<JsonQueue<string>>().EnqueueAsync(id, id))));
+        await Task.WhenAll(senders.Select(at => at.SeenAsync("messages")));
+        return await RunsAsync(here, other, "messages");
     }
 
     private static async Task<string> SeedsAsync(Service here, Service other)
@@ -168,6 +181,23 @@ internal static class HelperFeatures
             .SelectMany(page => page.Items).Select(item => item.ValueAsString()).ToArrayAsync()).SequenceEqual(Ids));
         Assert.Equal("c", await reader.AsReader().GetStringAsync("shop/c"));
         return Works;
+    }
+
+    private sealed class Worker(ConcurrentQueue<string> seen) : IQueueHandler<string>
+    {
+        public ValueTask HandleAsync(QueueMessage<string> message, CancellationToken cancellationToken)
+        {
+            lock (seen)
+            {
+                seen.Enqueue($"message {message.Value}");
+                if (!seen.Contains("messages") && Ids.All(id => seen.Contains($"message {id}")))
+                {
+                    seen.Enqueue("messages");
+                }
+            }
+
+            return default;
+        }
     }
 
     private sealed class Job(ConcurrentQueue<string> seen) : ISingletonJob

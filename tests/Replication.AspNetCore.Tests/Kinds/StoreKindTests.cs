@@ -127,8 +127,8 @@ public sealed class StoreKindTests
             }
         }));
 
-        // These are the failures of consumers, relays, jobs and checks.
-        Assert.DoesNotContain(here.Log.Problems, problem => problem.Id is 3746 or 3790 or 4031 or 4040);
+        // These are the failures of consumers, queues, relays, jobs and checks.
+        Assert.DoesNotContain(here.Log.Problems, problem => problem.Id is 3746 or 3784 or 3790 or 4031 or 4040);
         return cells;
     }
 }

@@ -178,6 +178,24 @@ public sealed class UndoTests : BackupTestBase
     }
 
     [Fact]
+    public async Task Deleted_messages_come_back_but_no_handled_one()
+    {
+        JsonQueue<string> queue = new(Store, "work");
+        await queue.EnqueueAsync("handled", "a");
+        await queue.EnqueueAsync("waiting", "b", TimeSpan.FromHours(1));
+        string[] keys = await Store.EnumerateAsync("_queues/").Select(item => TestCluster.Text(item.Key))
+            .Where(key => key.EndsWith("{b}", StringComparison.Ordinal)).ToArrayAsync();
+        long first = await WriteAsync("k=1") + 1;
+        using CancellationTokenSource stop = new();
+        await queue.ConsumeAsync((_, _) => new(stop.CancelAsync()), cancellationToken: stop.Token);
+
+        await UndoAsync(Of(first, await DeleteAllAsync()));
+
+        Assert.Equal(
+            keys, await Store.EnumerateAsync("_queues/").Select(item => TestCluster.Text(item.Key)).ToArrayAsync());
+    }
+
+    [Fact]
     public async Task A_revision_larger_than_a_transaction_is_undone_in_steps()
     {
         await WriteAsync(string.Join(' ', Enumerable.Range(0, 1000).Select(i => $"k{i}=old")));

@@ -12,7 +12,7 @@ internal static class LogArguments
 
     public const long MaxTimeout = TimeSpan.MillisecondsPerDay;
 
-    private const int MaxNameLength = 128;
+    public const int MaxNameLength = 128;
     private const int MaxInstanceLength = 256;
     private const long MinTimeout = 1000;
 

@@ -17,8 +17,8 @@ internal static class RunningFunction
         {
             throw new InvalidOperationException(
                 $"A transaction's function cannot make this call on store '{storeName}', because the commit could "
-                + "neither validate nor undo it. Use tx.GetAsync, tx.Add, tx.Replace, tx.Upsert, tx.Delete and "
-                + "tx.Increment. Run pages, lookups and other transactions before it.");
+                + "neither validate nor undo it. Use tx.GetAsync, tx.Add, tx.Replace, tx.Upsert, tx.Delete, "
+                + "tx.Increment, tx.Enqueue and tx.Cancel. Run pages, lookups and other transactions before it.");
         }
     }
 }

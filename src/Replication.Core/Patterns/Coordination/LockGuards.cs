@@ -54,7 +54,7 @@ internal sealed class LockGuards
     {
         for (int i = 0; i < _guards.Length && !result.Succeeded; i++)
         {
-            Require(_guards[i], result.Results[i].Items is [var item] ? item.CreateRevision : 0);
+            Require(_guards[i], result.Results[i].Items is [var item] ? item : default);
         }
     }
 
@@ -67,15 +67,17 @@ internal sealed class LockGuards
         {
             KeyValueReadResult read =
                 await partition.GetAsync(guard.Key, ReadConsistency.Linearizable, token).ConfigureAwait(false);
-            Require(guard, read.CreateRevision);
+            Require(guard, new() { CreateRevision = read.CreateRevision, Value = read.Value });
         }
     }
 
-    private static void Require(TxnCondition guard, long createRevision)
+    // The claim of a message is known by its value, because each attempt has the same key.
+    private static void Require(TxnCondition guard, KeyValueItem found)
     {
-        if (createRevision != guard.Number)
+        bool isClaim = guard.Target == TxnTarget.Value;
+        if (isClaim ? !found.Value.Span.SequenceEqual(guard.Bytes.Span) : found.CreateRevision != guard.Number)
         {
-            throw new LockLostException(KeyOf(guard));
+            throw new LockLostException(KeyOf(guard)) { IsClaim = isClaim };
         }
     }
 

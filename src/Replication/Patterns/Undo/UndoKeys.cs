@@ -1,5 +1,6 @@
 using Replication.Kv;
 using Replication.Patterns.Collections;
+using Replication.Patterns.Queues;
 
 namespace Replication.Patterns.Undo;
 
@@ -15,6 +16,8 @@ internal static class UndoKeys
     public static bool IsEvent(KeyValueChange change) =>
         change.Item.Key.Span.StartsWith("_outbox/"u8) && !IsOutboxMark(change.Item.Key.Span);
 
+    public static bool IsOfQueue(KeyValueChange change) => QueueKeys.Parse(change.Item.Key.Span) is not null;
+
     public static bool IsInboxRecord(ReadOnlySpan<byte> key) => InboxKeys.HashIn(key) is not null;
 
     /// <summary>Tells whether a change may be undone.</summary>
@@ -22,9 +25,16 @@ internal static class UndoKeys
     /// outbox and the positions of consumers are rebuilt. An event that was stored may be published already.</remarks>
     /// <param name="change">The change, with its previous value.</param>
     /// <param name="isRelay">Whether a relay may have made it, which deletes the events that it has sent.</param>
-    public static bool IsUndoable(KeyValueChange change, bool isRelay)
+    /// <param name="isQueueWork">Whether a sender or handler may have made it. Undoing their steps one by one would
+    /// give a message several markers, or run it again.</param>
+    public static bool IsUndoable(KeyValueChange change, bool isRelay, bool isQueueWork)
     {
         ReadOnlySpan<byte> key = change.Item.Key.Span;
+        if (QueueKeys.Parse(key) is { } ofQueue)
+        {
+            return !isQueueWork && ofQueue.Kind != QueueKeyKind.Owner;
+        }
+
         if (KeyOwnership.IsLockKey(key) || IsOutboxMark(key) || InboxKeys.IsPosition(key) || IsMark(change))
         {
             return false;

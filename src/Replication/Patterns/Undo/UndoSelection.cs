@@ -16,6 +16,7 @@ internal sealed class UndoSelection(
 
     // A relay's deletes look like a mistaken delete of only events, so that must be asked for.
     private readonly bool _namesEvents = options.Keys.IsWithin(KeyRange.Prefix($"{LibraryKeys.Outbox}/"));
+    private readonly bool _namesQueues = options.Keys.IsWithin(KeyRange.Prefix($"{LibraryKeys.Queues}/"));
 
     public async Task AddAsync(KeyValueChange[] revision)
     {
@@ -45,13 +46,14 @@ internal sealed class UndoSelection(
         bool onlyDeletes = Array.TrueForAll(revision, change => change.IsDelete);
         bool isWhole = !onlyDeletes && !options.Split;
         bool isRelay = !_namesEvents && Array.TrueForAll(revision, UndoKeys.IsEvent);
+        bool isQueueWork = !onlyDeletes || (!_namesQueues && Array.TrueForAll(revision, UndoKeys.IsOfQueue));
         bool mayBeExpiry = !isNamed && onlyDeletes && Array.TrueForAll(revision, each => each.Previous?.LeaseId != 0);
         bool isWanted = (onlyDeletes || !options.DeletesOnly) && Array.Exists(revision, IsLoss);
         bool hasEvents = Array.Exists(revision, change => !change.IsDelete && UndoKeys.IsEvent(change));
         List<UndoStep> steps = [];
         foreach (KeyValueChange change in revision)
         {
-            if (!isWanted || !(isWhole ? UndoKeys.IsUndoable(change, isRelay) : IsLoss(change)))
+            if (!isWanted || !(isWhole ? UndoKeys.IsUndoable(change, isRelay, isQueueWork) : IsLoss(change)))
             {
                 ledger.Follow(change, isUndo: false);
                 continue;
@@ -70,7 +72,7 @@ internal sealed class UndoSelection(
         }
 
         bool IsLoss(KeyValueChange change) => change.Previous is not null
-            && options.Keys.Contains(change.Item.Key.Span) && UndoKeys.IsUndoable(change, isRelay);
+            && options.Keys.Contains(change.Item.Key.Span) && UndoKeys.IsUndoable(change, isRelay, isQueueWork);
     }
 
     // The history has the length of a time to live, but neither its start nor its keep-alives.

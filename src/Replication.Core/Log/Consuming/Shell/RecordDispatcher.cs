@@ -61,23 +61,11 @@ internal sealed class RecordDispatcher(
         }
     }
 
-    private Activity? StartActivity(LogRecord record)
-    {
-        Activity? activity;
-        if (record.Headers.TryGetValue(MessageHeaders.TraceParent, out string? id) && ActivityContext.TryParse(
-            id, record.Headers.GetValueOrDefault(MessageHeaders.TraceState), isRemote: true, out var parent))
-        {
-            // The handler's own spans and logs need the context even if nobody listens to this library.
-            activity = Tracing.Source.StartActivity(SpanName, ActivityKind.Consumer, parent)
-                ?? new Activity(SpanName) { TraceStateString = parent.TraceState }.SetParentId(id).Start();
-        }
-        else
-        {
-            activity = Tracing.Start(SpanName, ActivityKind.Consumer);
-        }
-
-        return activity?.SetTag("messaging.destination.name", log).SetTag("messaging.consumer.group.name", consumer);
-    }
+    private Activity? StartActivity(LogRecord record) => Tracing
+        .StartConsumer(
+            SpanName, record.Headers.GetValueOrDefault(MessageHeaders.TraceParent),
+            record.Headers.GetValueOrDefault(MessageHeaders.TraceState))
+        ?.SetTag("messaging.destination.name", log).SetTag("messaging.consumer.group.name", consumer);
 
     private async Task GiveUpAsync(LogRecord record, Exception failure, CancellationToken token)
     {

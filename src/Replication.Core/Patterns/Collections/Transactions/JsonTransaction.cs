@@ -1,5 +1,6 @@
 using Replication.Api.Optimistic;
 using Replication.Patterns.Collections;
+using Replication.Patterns.Queues;
 
 namespace Replication;
 
@@ -107,6 +108,38 @@ public sealed class JsonTransaction
         }
     }
 
+    /// <summary>Adds a message to a queue of the same store, if the transaction commits.</summary>
+    /// <typeparam name="T">The type of the value.</typeparam>
+    /// <param name="queue">The queue.</param>
+    /// <param name="value">The value.</param>
+    /// <param name="id">Lets you cancel it; null for a new id. If a message with that id is waiting, running or dead,
+    /// the result is <see cref="JsonWriteStatus.AlreadyExists"/>. To replace it, call <see cref="Cancel"/> first.
+    /// </param>
+    /// <param name="delay">How long at least it waits: up to 3,650 days.</param>
+    public void Enqueue<T>(JsonQueue<T> queue, T value, string? id = null, TimeSpan delay = default)
+    {
+        ArgumentNullException.ThrowIfNull(queue);
+        Write(queue.WriteOf(value, id, delay));
+    }
+
+    /// <summary>Deletes a message if it exists, as <see cref="JsonQueue{T}.CancelAsync"/> does.</summary>
+    public void Cancel<T>(JsonQueue<T> queue, string id)
+    {
+        ArgumentNullException.ThrowIfNull(queue);
+        Write(new(queue.Queue, QueueKeys.CheckId(id)));
+    }
+
+    /// <summary>Completes the message that a handler has received, so that this transaction commits once for it.
+    /// </summary>
+    /// <remarks>If the handler has lost its claim, the transaction writes nothing and throws
+    /// <see cref="LockLostException"/>. After this call, the transaction can enqueue the same id again.</remarks>
+    public void Complete<T>(QueueMessage<T> message)
+    {
+        ArgumentNullException.ThrowIfNull(message);
+        Write(message.Completion ?? throw new ArgumentException(
+            "No queue has delivered the message. Pass the one that the handler has received.", nameof(message)));
+    }
+
     /// <summary>Gets the value that the function returns to commit its writes.</summary>
     public JsonTransactionDecision Commit() => new(this, JsonWriteStatus.Succeeded, null);
 
@@ -157,6 +190,26 @@ public sealed class JsonTransaction
                 : codec.Replace(value, item.Name, wasRead: false).JsonFor;
             _events.AddRange(collection.RowsOf(id, events));
             item.Add(new(collection.View, mustExist, valueOf));
+        }
+    }
+
+    private void Write(QueueWrite write)
+    {
+        (QueueKeys keys, string store) = (write.Queue.Keys, write.Queue.View.Keys.StoreName);
+        lock (_gate)
+        {
+            RequireOpen();
+            Snapshot.RequireStore(store, keys.Prefix);
+            if (write.Id is null)
+            {
+                // It gets its key at the commit, when the items have chosen the partition.
+                ItemOf($"{keys.Prefix}{Guid.NewGuid():N}", []).Add(write.ToItemWrite());
+                return;
+            }
+
+            (string name, byte[] key) = (keys.TextOf(QueueKeyKind.Message, write.Id), keys.Message(write.Id));
+            Snapshot.Require(store, name, key);
+            ItemOf(name, key).Add(write.ToItemWrite());
         }
     }
 

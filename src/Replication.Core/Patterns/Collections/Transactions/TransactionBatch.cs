@@ -134,7 +134,7 @@ internal sealed class TransactionBatch(
     private async ValueTask<Exception?> AdoptAsync(int index)
     {
         TransactionPart part = _parts[index]!;
-        foreach (TransactionItem item in part.Items.Where(each => each.Increment is null))
+        foreach (TransactionItem item in part.Items.Where(each => each.NeedsRead))
         {
             ItemRead stored = await whole.Snapshot.ReadAsync(item.Name, item.Key).ConfigureAwait(false);
             if (_writes.Check(item, stored.Item) is { } refusal)

@@ -1,5 +1,6 @@
 using System.Buffers.Text;
 using System.Globalization;
+using Replication.Patterns.Queues;
 
 namespace Replication.Patterns.Collections;
 
@@ -11,6 +12,9 @@ internal sealed record TransactionWrite(CollectionView? View, bool? MustExist, F
 {
     /// <summary>Gets the increment that it is instead.</summary>
     public TxnOperation? Increment { get; init; }
+
+    /// <summary>Gets what it does to a message, if its key is one of a queue.</summary>
+    public QueueWrite? Queued { get; init; }
 }
 
 /// <summary>An item after a transaction's writes: its version, the operation that stores it, and the first expectation
@@ -42,6 +46,14 @@ internal sealed class TransactionItem(string name, byte[] key)
         ? TxnOperation.Increment(
             key, Fit(_writes.Aggregate(Int128.Zero, (sum, next) => sum + next.Increment!.Delta)), first.Ttl)
         : null;
+
+    /// <summary>Gets the writes to a message, in order; none if the key is not one of a queue.</summary>
+    public QueueWrite[] Queued => _writes is [.., { Queued: not null }]
+        ? [.. _writes.Select(write => write.Queued).OfType<QueueWrite>()]
+        : [];
+
+    /// <summary>Gets whether its commit needs the stored version.</summary>
+    public bool NeedsRead => Increment is null && _writes is not [{ Queued.IsBlind: true }];
 
     public static KeyValueStoreException NotAnInteger(string key) => new(
         StoreError.NotAnInteger,

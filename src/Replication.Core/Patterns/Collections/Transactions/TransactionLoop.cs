@@ -1,5 +1,6 @@
 using Replication.Api.Optimistic;
 using Replication.Patterns.Coordination;
+using Replication.Patterns.Queues;
 
 namespace Replication.Patterns.Collections;
 
@@ -77,8 +78,9 @@ internal sealed class TransactionLoop(
             (decision.Transaction.Snapshot, decision.Transaction.Members);
         (TransactionItem[] items, (string, byte[])[] events) = decision.Transaction.Close();
         items = decision.Status == JsonWriteStatus.Succeeded ? items : [];
+        var messages = QueueCommit.Of(decision.Transaction, items);
         Task<ItemRead>?[] stored =
-            Array.ConvertAll(items, item => item.Increment is null ? snapshot.ReadAsync(item.Name, item.Key) : null);
+            Array.ConvertAll(items, item => item.NeedsRead ? snapshot.ReadAsync(item.Name, item.Key) : null);
         ItemRead[] reads = await snapshot.CompleteAsync().ConfigureAwait(false);
         LockGuards locks = Locks.And(members.Locks);
         if (reads is [] && items is [])
@@ -116,14 +118,10 @@ internal sealed class TransactionLoop(
         CollectionCommit commit = new() { ClaimId = call.ClaimId };
         commit.RequireHeld(locks);
         Array.ForEach(reads, commit.RequireUnchanged);
-        var writes = new (string Name, TxnOperation Operation)[items.Length];
-        for (int i = 0; i < items.Length; i++)
-        {
-            writes[i] = (items[i].Name, states[i].Operation!);
-            commit.Write(items[i].Writers.LastOrDefault(), writes[i].Operation);
-        }
-
         IKeyValueStore partition = members.Configure(snapshot.Partition!, items.SelectMany(item => item.Writers));
+        await (messages?.PrepareAsync(partition, token) ?? Task.CompletedTask).ConfigureAwait(false);
+        (string, TxnOperation)[] writes = [.. items.Select((item, i) =>
+            (item.Name, messages?.Write(commit, item, stored[i]?.Result.Item) ?? Write(commit, item, states[i])))];
         commit.Publish(events);
         commit.Attach(decision.Attachment?.Invoke(partition.Traits.Durability) ?? []);
         if (!await call.BeginCommitAsync(writes).ConfigureAwait(false))
@@ -133,7 +131,14 @@ internal sealed class TransactionLoop(
 
         CommitOutcome outcome = await commit.SendAsync(partition, token).ConfigureAwait(false);
         call.EndCommit(outcome.Result);
+        messages?.OnSent(outcome);
         return outcome.IsConflict ? null : ResultOf(outcome, items.Zip(states));
+    }
+
+    private static TxnOperation Write(CollectionCommit commit, TransactionItem item, ItemState state)
+    {
+        commit.Write(item.Writers.LastOrDefault(), state.Operation!);
+        return state.Operation!;
     }
 
     private static JsonTransactionResult ResultOf(

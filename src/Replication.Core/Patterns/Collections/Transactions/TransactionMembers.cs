@@ -44,7 +44,9 @@ internal sealed class TransactionMembers
                     + "build all its decorated collections on the same handle.");
             }
 
-            // Two clusters can have stores of the same name.
+            // Two clusters can have stores of the same name. A run that only writes messages has read neither.
+            position = position != default ? position : (await partition
+                .GetAsync(key, ReadConsistency.ConsistentPrefix, token).ConfigureAwait(false)).Position;
             KeyValueReadResult read =
                 await RootOf(own).GetAsync(key, ReadConsistency.ConsistentPrefix, token).ConfigureAwait(false);
             if (read.Position.HistoryId != 0

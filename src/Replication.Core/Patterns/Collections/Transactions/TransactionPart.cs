@@ -116,7 +116,7 @@ internal sealed class TransactionPart
                 : throw new InvalidOperationException(
                     "The handler must return Commit() or Abort() of the transaction that it was given.");
             (Items, Events) = IsCommitted ? Transaction.Close() : (Items, Events);
-            foreach (TransactionItem item in Items.Where(each => each.Increment is null))
+            foreach (TransactionItem item in Items.Where(each => each.NeedsRead))
             {
                 // The batch needs the stored version of each written item at its end.
                 _ = Transaction.Snapshot.ReadAsync(item.Name, item.Key);

@@ -20,13 +20,16 @@ internal sealed class TransactionSnapshot(
     /// <summary>Gets the partition; null until an item has chosen it.</summary>
     public IKeyValueStore? Partition => _reads?.Partition;
 
+    /// <summary>Gets the name of the partition, or of a random one if no item has chosen it.</summary>
+    public string AnyPartition => (Partition ?? store.Partitions[Random.Shared.Next(store.Partitions.Count)]).Name;
+
     /// <summary>Gets whether a read found that the history no longer has this state.</summary>
     public bool IsLost => _reads?.IsLost == true;
 
     public bool IsOf(string storeName) => PartitionName.StoreOf(storeName) == PartitionName.StoreOf(store.Name);
 
-    /// <summary>Checks that an item can be part of the transaction.</summary>
-    public void Require(string storeName, string name, byte[] key)
+    /// <summary>Checks that an item is in the transaction's store.</summary>
+    public void RequireStore(string storeName, string name)
     {
         if (!IsOf(storeName))
         {
@@ -34,7 +37,12 @@ internal sealed class TransactionSnapshot(
                 $"Item '{name}' is in store '{storeName}', but the transaction is in '{store.Name}'. A transaction "
                 + "cannot span stores. Keep its collections in one, or connect them by an event.");
         }
+    }
 
+    /// <summary>Checks that an item can be part of the transaction.</summary>
+    public void Require(string storeName, string name, byte[] key)
+    {
+        RequireStore(storeName, name);
         int partition = store.PartitionOf(key);
         lock (_gate)
         {

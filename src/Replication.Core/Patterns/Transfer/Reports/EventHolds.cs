@@ -1,9 +1,8 @@
 using System.Diagnostics;
-using Replication.Patterns.Collections;
 
 namespace Replication.Patterns.Transfer;
 
-/// <summary>Writes the <see cref="ImportHold"/>s of one import. Not thread-safe.</summary>
+/// <summary>Writes the keys that hold back the events and messages of one import. Not thread-safe.</summary>
 internal sealed class EventHolds
 {
     // Long enough to repeat an interrupted import. If the events leave first, consumers make their effects themselves.
@@ -13,11 +12,8 @@ internal sealed class EventHolds
     private readonly Dictionary<(string Store, UInt128 Id), (IKeyValueStore Store, byte[] Key)> _holds = [];
     private long? _renewedAt;
 
-    public void Add(IKeyValueStore store, ReadOnlySpan<byte> row)
-    {
-        byte[] key = ImportHold.KeyOf(row);
+    public void Add(IKeyValueStore store, byte[] key) =>
         _holds.TryAdd((store.Name, ReportKeys.IdOf(key)), (store, key));
-    }
 
     /// <summary>Takes the holds, or renews them when that is due.</summary>
     public Task RenewAsync(CancellationToken stop)

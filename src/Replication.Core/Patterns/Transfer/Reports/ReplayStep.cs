@@ -1,6 +1,7 @@
 using System.IO.Hashing;
 using System.Text;
 using Replication.Patterns.Collections;
+using Replication.Patterns.Queues;
 
 namespace Replication.Patterns.Transfer;
 
@@ -15,6 +16,15 @@ internal sealed class ReplayStep(LostChange change, TargetKey target, ChangeKind
 
     public ChangeKind Kind => kind;
 
+    /// <summary>Gets whether it makes its revision an effect, which a consumer or handler can make again.</summary>
+    public bool MarksEffect => kind is ChangeKind.InboxRecord or ChangeKind.Completion;
+
+    /// <summary>Gets its key if that is a message's.</summary>
+    public QueueKey? Message { get; } = QueueKeys.Parse(change.Key.Span);
+
+    /// <summary>Gets or sets the value of that message in the target; empty if it is absent.</summary>
+    public ReadOnlyMemory<byte> Replaced { get; set; }
+
     public StepState State { get; set; }
 
     public long Bytes => (long)change.Key.Length + change.Record.Value.Length;
@@ -26,9 +36,9 @@ internal sealed class ReplayStep(LostChange change, TargetKey target, ChangeKind
     public bool LacksLease => kind != ChangeKind.InboxRecord && change is { LeaseId: not 0, ExpiresAt: null }
         && !KeepsLease;
 
-    /// <summary>Gets its place in a revision that is written in parts. The inbox record keeps the consumer out, deletes
-    /// free the values of unique indexes, and events follow their writes.</summary>
-    public int Rank => kind == ChangeKind.InboxRecord ? 0 : change.IsDelete ? 1 : kind == ChangeKind.Event ? 3 : 2;
+    /// <summary>Gets its place in a revision that is written in parts. The mark of an effect keeps its handler out,
+    /// deletes free the values of unique indexes, and events and messages follow their writes.</summary>
+    public int Rank => MarksEffect ? 0 : change.IsDelete ? 1 : kind is ChangeKind.Event or ChangeKind.Message ? 3 : 2;
 
     public bool Puts(DateTimeOffset now) => !change.IsDelete && (KeepsLease || !(change.ExpiresAt <= now));
 
@@ -38,7 +48,8 @@ internal sealed class ReplayStep(LostChange change, TargetKey target, ChangeKind
 
     public bool HasEffect(DateTimeOffset now) => IsInTarget(now) || target.Exists || Puts(now);
 
-    /// <summary>Passes the target's rewrites of the key by a migration, which conflict with nothing.</summary>
+    /// <summary>Passes the target's rewrites of the key by a migration or a retry, which conflict with nothing.
+    /// </summary>
     public void PassRewrites(DateTimeOffset now)
     {
         while (target.Next is { IsRewrite: true } && !(kind == ChangeKind.Optional && IsInTarget(now)))

@@ -1,5 +1,6 @@
 using Replication.Kv.Transactions;
 using Replication.Patterns.Collections;
+using Replication.Patterns.Queues;
 
 namespace Replication.Patterns.Transfer;
 
@@ -98,7 +99,7 @@ internal sealed class ReplayWriter(IKeyValueStore store, TargetHistory history)
 
             // A put that has expired still replaced the earlier value. An event gets its new revision, so that it
             // follows those that are waiting.
-            transaction.Then(step switch
+            TxnOperation write = step switch
             {
                 { Kind: ChangeKind.InboxRecord } =>
                     TxnOperation.Put(change.Key, InboxMark.Imported, leaseId: recordLease),
@@ -108,7 +109,10 @@ internal sealed class ReplayWriter(IKeyValueStore store, TargetHistory history)
                 { KeepsLease: true } => TxnOperation.Put(change.Key, value, leaseId: change.LeaseId),
                 { Change.ExpiresAt: { } deadline } => TxnOperation.PutUntil(change.Key, value, deadline),
                 _ => TxnOperation.Put(change.Key, value),
-            });
+            };
+            transaction.Then(step.Message is { } message
+                ? ImportedMessages.WithMarkers(message, write, step.Replaced, step.MarksEffect)
+                : [write]);
         }
 
         return transaction;
@@ -181,6 +185,8 @@ internal sealed class ReplayWriter(IKeyValueStore store, TargetHistory history)
             .RetryAsync(() => _recordLeases.TakeAsync(store, records, stop).AsTask(), stop).ConfigureAwait(false);
         _session ??= await Import.RetryAsync(() => store.OpenSessionAsync(SessionTimeout, stop).AsTask(), stop)
             .ConfigureAwait(false);
+        await Task.WhenAll(steps.Where(step => step is { Message: not null, Target.Exists: true }).Select(ReadAsync))
+            .ConfigureAwait(false);
         CommitOptions options = new() { Request = _session.Next(), Session = SessionToken.PinnedAt(history.Position) };
         TransactionResult result;
         try
@@ -202,6 +208,11 @@ internal sealed class ReplayWriter(IKeyValueStore store, TargetHistory history)
 
         await history.AdvanceAsync(result, isOwn: result.Succeeded && hasChanges, stop).ConfigureAwait(false);
         return result.Succeeded;
+
+        // Only the message has the time in the key of its marker.
+        async Task ReadAsync(ReplayStep step) => step.Replaced = (await Import
+            .RetryAsync(() => store.GetAsync(step.Change.Key, ReadConsistency.Linearizable, stop).AsTask(), stop)
+            .ConfigureAwait(false)).Value;
     }
 
     private Task<TransactionResult> SendAsync(

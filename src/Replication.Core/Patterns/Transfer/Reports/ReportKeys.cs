@@ -3,6 +3,7 @@ using System.Text;
 using Replication.Kv;
 using Replication.Kv.Transactions;
 using Replication.Patterns.Collections;
+using Replication.Patterns.Queues;
 
 namespace Replication.Patterns.Transfer;
 
@@ -17,6 +18,12 @@ internal enum ChangeKind
 
     /// <summary>The record of an inbox, which makes its revision the effect of a consumer.</summary>
     InboxRecord,
+
+    /// <summary>The enqueue of a message.</summary>
+    Message,
+
+    /// <summary>The end of a message, which makes its revision the effect of a handler.</summary>
+    Completion,
 
     /// <summary>A write of the library that is imported if its key is unchanged, and otherwise left out.</summary>
     Optional,
@@ -41,6 +48,7 @@ internal static class ReportKeys
         return IsIgnored(key, change.IsDelete) ? ChangeKind.Ignored
             : StampOf(key) > 0 ? ChangeKind.Event
             : InboxKeys.HashIn(key) is not null ? ChangeKind.InboxRecord
+            : QueueKeys.Parse(key) is not null ? (change.IsDelete ? ChangeKind.Optional : ChangeKind.Message)
             : key.StartsWith(Seeded) ? ChangeKind.Optional
             : key.StartsWith(Cache) && (change.IsDelete || change.Record.Value.Span is [1, ..]) ? ChangeKind.Optional
             : ChangeKind.Item;
@@ -51,7 +59,7 @@ internal static class ReportKeys
     /// checkpoint and a cache's quota would claim writes that the import has skipped.</summary>
     public static bool IsIgnored(ReadOnlySpan<byte> key, bool isDelete) =>
         KeyOwnership.IsLockKey(key) || SentMark.IsMark(key) || ImportHold.IsHold(key) || InboxKeys.IsPosition(key)
-        || key.StartsWith(Checkpoints) || key.IndexOf("_replication-quota/"u8) > 0
+        || key.StartsWith(Checkpoints) || key.IndexOf("_replication-quota/"u8) > 0 || ImportedMessages.IsDerived(key)
         || (isDelete && (key.StartsWith(Outbox) || InboxKeys.HashIn(key) is not null));
 
     /// <summary>Tells whether a migration's pass wrote a value. That changes nothing that a reader sees.</summary>

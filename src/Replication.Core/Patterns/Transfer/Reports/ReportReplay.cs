@@ -1,4 +1,5 @@
 using System.Text;
+using Replication.Patterns.Queues;
 
 namespace Replication.Patterns.Transfer;
 
@@ -69,7 +70,7 @@ internal sealed class ReportReplay(
     /// <remarks>Equal values alone prove nothing, because two increments of a counter also lead to them. A new key
     /// that is written together with other items identifies the request.</remarks>
     private static bool IsRetried(ReplayStep[] steps, DateTimeOffset now) =>
-        steps is not [{ Kind: ChangeKind.InboxRecord }, ..]
+        steps is not [{ MarksEffect: true }, ..]
         && ItemsOf(steps) is [{ Target.Next: { } retry }, _, ..] items
         && Array.TrueForAll(items, step => step.Target.Next?.Revision == retry.Revision && step.IsInTarget(now))
         && Array.Exists(items, step => step is { Target.Exists: false, Change.IsDelete: false });
@@ -78,6 +79,26 @@ internal sealed class ReportReplay(
         Array.Find(steps, step => step.Target.IsBlocked) is { } blocked
             ? new(SkipReason.FollowsSkipped, blocked.Change.Key)
             : null;
+
+    /// <summary>Lets an effect through only while the target still has its messages. Its commit deletes them on that
+    /// condition, so either the import makes the effect or a handler does.</summary>
+    private static Refusal? CheckCompletions(ReplayStep[] steps, DateTimeOffset now)
+    {
+        ReplayStep[] completions = Array.FindAll(steps, step => step.Kind == ChangeKind.Completion);
+        if (Array.TrueForAll(completions, step => step.Target is { Exists: true, IsBlocked: false, Next: null }))
+        {
+            return null;
+        }
+
+        // Where a handler or an earlier run has reached the same value, the later lost writes of the item still apply.
+        HashSet<long> repeats = [.. completions.Select(step => step.Target.Next?.Revision).OfType<long>()];
+        ReplayStep[] same = Array.FindAll(
+            steps, step => step.Target.Next is { } next && repeats.Contains(next.Revision) && step.IsInTarget(now));
+        bool isWhole = same is not [] && completions.All(same.Contains)
+            && steps.Except(same).All(step => !step.HasEffect(now));
+        Array.ForEach(same, step => step.Accept(isWhole ? StepState.Found : StepState.Dropped));
+        return isWhole ? null : new(SkipReason.LeftToConsumer);
+    }
 
     private async Task InHistoryAsync(Func<Task> work)
     {
@@ -93,7 +114,8 @@ internal sealed class ReportReplay(
 
     private async Task ImportAsync(List<LostChange> revision, CancellationToken stop)
     {
-        ReplayStep[] steps = [.. revision.Select(StepOf).OfType<ReplayStep>().OrderBy(step => step.Rank)];
+        ReplayStep[] steps = [.. revision.Select(StepOf).OfType<ReplayStep>()];
+        steps = [.. MarkCompletions(revision, steps).OrderBy(step => step.Rank)];
         ReplayStep[] events = Array.FindAll(steps, step => step.Kind == ChangeKind.Event);
         foreach (ReplayStep step in events.Where(each => import.Events.Find(each.Change) is { IsPublished: true }))
         {
@@ -112,6 +134,18 @@ internal sealed class ReportReplay(
         import.Count(report, revision, steps, refusal);
     }
 
+    // A revision that only ends messages is no effect. Each of them is deleted if the target has not changed it.
+    private IEnumerable<ReplayStep> MarkCompletions(List<LostChange> revision, ReplayStep[] steps)
+    {
+        HashSet<QueueKey> completed = ImportedMessages.CompletedIn(revision.Select(change => change.Key));
+        bool isEffect = report.Summary?.IsComplete == true
+            && !Array.TrueForAll(steps, step => step is { Message: not null, Change.IsDelete: true } && IsEnded(step));
+        return steps.Select(step =>
+            isEffect && IsEnded(step) ? new(step.Change, step.Target, ChangeKind.Completion) : step);
+
+        bool IsEnded(ReplayStep step) => step.Message is { } message && completed.Contains(message);
+    }
+
     private ReplayStep? StepOf(LostChange change)
     {
         ChangeKind kind = ReportKeys.KindOf(change);
@@ -119,7 +153,11 @@ internal sealed class ReportReplay(
         // A key on a lock's lease ended with the lock. In an incomplete report, a rewrite can stand for earlier writes.
         bool isOptional = kind == ChangeKind.Item && (lockLeases.Contains(change.LeaseId)
             || (report.Summary?.IsComplete == true && ReportKeys.IsRewrite(change.Record.Value.Span)));
-        return kind == ChangeKind.Ignored
+
+        // A message's lost failures are not counted, unless they are all that a report has of it.
+        bool isRetry = kind == ChangeKind.Message && ImportedMessages.IsRetry(change.Key.Span, change.Record.Value)
+            && (report.Summary?.IsComplete == true || history[change.Key].Exists);
+        return kind == ChangeKind.Ignored || isRetry
             ? null
             : new(change, history[change.Key], isOptional ? ChangeKind.Optional : kind);
     }
@@ -131,7 +169,7 @@ internal sealed class ReportReplay(
         {
             DropOptional(PendingOf(steps), now);
             Refusal? refusal = await CheckEffectAsync(steps, now, stop).ConfigureAwait(false)
-                ?? CheckBlocked(PendingOf(steps));
+                ?? CheckCompletions(PendingOf(steps), now) ?? CheckBlocked(PendingOf(steps));
             if (refusal is not null)
             {
                 return refusal;

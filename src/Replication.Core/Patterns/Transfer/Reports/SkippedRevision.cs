@@ -62,7 +62,7 @@ public enum SkipReason
     /// under an index that is not a JSON object. A dry run finds only the last.</summary>
     RefusedByIndex = 7,
 
-    /// <summary>It is the effect of a consumer with an inbox. The consumer has made it again, or will if its event is
-    /// delivered. Making it yourself would apply it twice.</summary>
+    /// <summary>It is the effect of a consumer with an inbox, or of a queue's handler. That has made it again, or will
+    /// if its event or message is delivered. Making it yourself would apply it twice.</summary>
     LeftToConsumer = 8,
 }

@@ -1,6 +1,7 @@
 using System.Runtime.CompilerServices;
 using Replication.Kv;
 using Replication.Patterns.Collections;
+using Replication.Patterns.Queues;
 
 namespace Replication.Patterns.Transfer;
 
@@ -36,12 +37,15 @@ internal sealed class StoreReportImport(IReadOnlyList<IKeyValueStore> partitions
     {
         int written = steps.Count(step => step.State == StepState.Written);
         int found = steps.Count(step => step.State == StepState.Found);
-        ReplayStep[] items = Array.FindAll(steps, step => step.Kind == ChangeKind.Item);
+        ReplayStep[] items = Array.FindAll(steps, step => step.Kind is ChangeKind.Item or ChangeKind.Message);
         ReplayStep[] lacking = Array.FindAll(items, step => step.State == StepState.Pending);
         Array.ForEach(lacking, step => step.Target.IsBlocked = true);
+        Array.ForEach(
+            Array.FindAll(steps, step => step is { Kind: ChangeKind.Completion, State: StepState.Pending }),
+            step => step.Target.IsBlocked = true);
 
-        // Without its inbox record, a consumer makes an effect again if the event is delivered.
-        int effects = steps.Count(step => step.Kind == ChangeKind.InboxRecord);
+        // Without its mark, a consumer or handler makes an effect again if the event or message is delivered.
+        int effects = steps.Count(step => step.MarksEffect);
         bool isLeft = effects > 0 && steps[0].State is StepState.Pending or StepState.Dropped;
         (_effectsLeft, _effectsBroughtBack) =
             (_effectsLeft + (isLeft ? effects : 0), _effectsBroughtBack + (isLeft ? 0 : effects));
@@ -151,18 +155,23 @@ internal sealed class StoreReportImport(IReadOnlyList<IKeyValueStore> partitions
         return index ?? 0;
     }
 
-    /// <summary>Notes the report's events, and which of them their logs already have.</summary>
+    /// <summary>Notes the report's messages and events, and which events their logs already have.</summary>
     private async Task FindEventsAsync(
         StagedReport report, ReportReplay replay, IEnumerable<LostChange> changes, CancellationToken stop)
     {
         Dictionary<string, long> earliest = [];
         foreach (LostChange change in changes)
         {
+            if (!change.IsDelete && QueueKeys.Parse(change.Key.Span) is { } message)
+            {
+                Events.Holds.Add(replay.Store, ImportedMessages.HoldOf(message, replay.Store.Name));
+            }
+
             if (ReportKeys.EventHeaderOf(change, OutboxEvent.IdHeader) is { } id)
             {
                 string log = OutboxRows.LogOf(change.Key.Span);
                 Events.Add(id, new(replay, change.Revision));
-                Events.Holds.Add(replay.Store, change.Key.Span);
+                Events.Holds.Add(replay.Store, ImportHold.KeyOf(change.Key.Span));
                 earliest[log] =
                     Math.Min(change.Timestamp.UnixMilliseconds, earliest.GetValueOrDefault(log, long.MaxValue));
             }

@@ -1,5 +1,6 @@
 using System.Runtime.InteropServices;
 using Replication.Kv.History;
+using Replication.Patterns.Queues;
 
 namespace Replication.Patterns.Transfer;
 
@@ -183,7 +184,7 @@ internal sealed class TargetHistory(IKeyValueStore store, StagedReport report, R
                     + "before the import had read it. Repeat the import.");
             foreach (IGrouping<long, KeyValueChange> changes in batch.Changes.GroupBy(change => change.Revision))
             {
-                int size = changes.Count();
+                int size = changes.Count(change => !ImportedMessages.IsDerived(change.Item.Key.Span));
                 foreach (KeyValueChange change in changes.Key == own ? Enumerable.Empty<KeyValueChange>() : changes)
                 {
                     KeyValueItem item = change.Item;
@@ -191,8 +192,8 @@ internal sealed class TargetHistory(IKeyValueStore store, StagedReport report, R
                     {
                         // After a gap in the history, a rewrite can hide someone's write.
                         bool existed = change.IsDelete || item.CreateRevision < item.ModRevision;
-                        bool isRewrite =
-                            existed && !change.IsDelete && !_hasGap && ReportKeys.IsRewrite(item.Value.Span);
+                        bool isRewrite = existed && !change.IsDelete && !_hasGap && (
+                            ReportKeys.IsRewrite(item.Value.Span) || ImportedMessages.IsRetry(item.Key.Span, item.Value));
                         key.Observe(TargetChange.Of(change, size) with { IsRewrite = isRewrite }, existed);
                     }
                 }

@@ -67,7 +67,7 @@ internal sealed class TargetKey
 internal readonly record struct TargetChange(
     long Revision, int RevisionSize, long UnixMilliseconds, bool IsDelete, long LeaseId, ulong ValueHash)
 {
-    /// <summary>Gets whether a migration's pass made it.</summary>
+    /// <summary>Gets whether a migration's pass or the retry of a message made it.</summary>
     public bool IsRewrite { get; init; }
 
     public static TargetChange Of(KeyValueChange change, int revisionSize) => new(
