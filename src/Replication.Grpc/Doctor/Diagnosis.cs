@@ -43,6 +43,7 @@ internal sealed record Diagnosis(
             .Concat(groups.Where(group => !group.IsUnchecked)
                 .SelectMany(group => ConsumerRules.Check(group.Earlier, group.View)
                     .Concat(OutboxRules.Check(group.View)).Concat(IndexRules.Check(group.View))))
+            .Concat(QueueRules.Check(groups.Where(group => !group.IsUnchecked).Select(group => group.View)))
             .Concat(PlacementRules.Check(before, after, groups))
             .Concat(RecordRules.Check(before, after, groups))
             .Concat(RecoveryRules.Check(before, after))

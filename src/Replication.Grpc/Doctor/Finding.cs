@@ -60,6 +60,8 @@ internal enum FindingKind
     LaggingConsumer,
     HeldRetention,
     LaggingOutbox,
+    LaggingQueue,
+    DeadMessages,
     InvalidIndex,
     OverdueBackup,
     FailingBackup,

@@ -213,6 +213,14 @@ internal sealed class NodeReporter(
 
         if (Host?.Outboxes.Find(group) is { } sample)
         {
+            report.Queues.AddRange(sample.Queues.Select(queue => new QueueReport
+            {
+                Name = queue.Name,
+                Backlog = queue.Backlog,
+                OldestAgeMs = (long)queue.OldestAgeAt(sample.At).TotalMilliseconds,
+                Running = queue.Running,
+                Dead = queue.Dead,
+            }));
             report.Outboxes.AddRange(sample.Logs.Select(log => new OutboxReport
             {
                 Log = Uri.UnescapeDataString(log.Log),

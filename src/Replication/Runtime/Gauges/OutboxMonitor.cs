@@ -2,12 +2,13 @@ using System.Diagnostics;
 using System.Diagnostics.Metrics;
 using Replication.Diagnostics;
 using Replication.Kv.History;
+using Replication.Patterns.Queues;
 using Replication.Raft.Primitives;
 
 namespace Replication.Runtime;
 
-/// <summary>Measures the outboxes of the primary stores that this node leads, whether or not any relay runs.
-/// Thread-safe.</summary>
+/// <summary>Measures the outboxes and queues of the primary stores that this node leads, whether or not any relay or
+/// handler runs. Thread-safe.</summary>
 /// <remarks>It samples in the background, because gauges and reports must not wait for the disk.</remarks>
 internal sealed class OutboxMonitor(Func<IEnumerable<HostedGroup>> groups, TimeProvider time) : IAsyncDisposable
 {
@@ -30,6 +31,15 @@ internal sealed class OutboxMonitor(Func<IEnumerable<HostedGroup>> groups, TimeP
         metrics.Observe(
             MetricNames.OutboxOldestAge, "s", "Leader: the age of a store's oldest unsent outbox event.",
             () => Measure(sample => sample.Logs.Select(sample.AgeOf).DefaultIfEmpty().Max().TotalSeconds));
+        metrics.Observe(
+            MetricNames.QueueBacklog, "{message}", "Leader: a queue's due messages that no handler has.",
+            () => MeasureQueues((queue, _) => queue.Backlog));
+        metrics.Observe(
+            MetricNames.QueueOldestAge, "s", "Leader: how long the oldest of a queue's backlog has been due.",
+            () => MeasureQueues((queue, at) => queue.OldestAgeAt(at).TotalSeconds));
+        metrics.Observe(
+            MetricNames.QueueDead, "{message}", "Leader: a queue's dead messages.",
+            () => MeasureQueues((queue, _) => queue.Dead));
         _running = RunAsync(_stop.Token);
     }
 
@@ -49,7 +59,8 @@ internal sealed class OutboxMonitor(Func<IEnumerable<HostedGroup>> groups, TimeP
                 {
                     if (HeadOf(group) is { } head)
                     {
-                        samples[group.Name] = Read(group, head, _samples.GetValueOrDefault(group.Name), stop);
+                        StoreSample? last = _samples.GetValueOrDefault(group.Name);
+                        samples[group.Name] = WithQueues(Read(group, head, last, stop), group, last, stop);
                     }
                 }
                 catch (Exception error) when (error is ReplicationException or ObjectDisposedException or IOException)
@@ -73,6 +84,16 @@ internal sealed class OutboxMonitor(Func<IEnumerable<HostedGroup>> groups, TimeP
         group.Store?.Replica.Head is { IsPrimary: true } head && group.Client.Status.Raft.Role == RaftRole.Leader
             ? head
             : null;
+
+    // A delayed message joins the backlog without a write.
+    private static StoreSample WithQueues(
+        StoreSample next, HostedGroup group, StoreSample? last, CancellationToken stop) => next with
+        {
+            Queues = last?.HistoryId == next.HistoryId && last.Revision == next.Revision
+                && !Array.Exists(last.Queues, queue => queue.NextDue <= next.At)
+                    ? last.Queues
+                    : StoredQueues.Read(group.Store!.Replica, next.At, stop),
+        };
 
     private StoreSample Read(HostedGroup group, StoreHead head, StoreSample? last, CancellationToken stop)
     {
@@ -106,9 +127,19 @@ internal sealed class OutboxMonitor(Func<IEnumerable<HostedGroup>> groups, TimeP
         where sample is not null
         select new Measurement<T>(read(sample), Instruments.Group(hosted.Name));
 
+    private IEnumerable<Measurement<T>> MeasureQueues<T>(Func<QueueSummary, long, T> read)
+        where T : struct =>
+        from hosted in groups()
+        let sample = Find(hosted)
+        from queue in sample?.Queues ?? []
+        select new Measurement<T>(
+            read(queue, sample.At), Instruments.Group(hosted.Name), new(MetricNames.QueueName, queue.Name));
+
     /// <summary>The backlogs of one store at a revision, and at a time in Unix milliseconds.</summary>
     public sealed record StoreSample(long HistoryId, long Revision, long At, OutboxBacklog[] Logs)
     {
         public TimeSpan AgeOf(OutboxBacklog log) => TimeSpan.FromMilliseconds(Math.Max(0, At - log.Since));
+
+        public QueueSummary[] Queues { get; init; } = [];
     }
 }
