@@ -28,9 +28,10 @@ internal static class StoreParts
 
     public static async Task PipelinedAsync(PartRun run)
     {
+        // The first and the last run twice in a row, so the two builds stand between them.
         (string Name, ILoadedSystem System)[] systems =
         [
-            .. await run.StartWithBaselineAsync(), ("etcd", await run.StartEtcdAsync()),
+            ("etcd", await run.StartEtcdAsync()), .. await run.StartWithBaselineAsync(),
             ("valkey", await run.StartValkeyAsync()),
         ];
         foreach ((_, ILoadedSystem system) in systems)

@@ -16,10 +16,12 @@ internal static class StreamParts
         JetStream jetStream = await run.StartAsync(new JetStream());
         run.Versions.Add($"NATS {jetStream.Version}");
         ValkeyStream valkey = new(await run.StartValkeyAsync());
+
+        // The first and the last append twice in a row, so the two builds stand between them.
         EventStream[] replayed =
         [
-            new LogStream(own.ReplicatedLog(LogName)), new LogStream(last.ReplicatedLog(LogName), builds[1].Name),
             jetStream,
+            new LogStream(own.ReplicatedLog(LogName)), new LogStream(last.ReplicatedLog(LogName), builds[1].Name),
         ];
         int count = run.Count(150_000);
         foreach (EventStream stream in replayed.Append(valkey))
