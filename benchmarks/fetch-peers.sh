@@ -13,7 +13,7 @@ mirror=$(. /etc/os-release && apt-get indextargets --no-release-info --format '$
 
 mkdir -p "$1"
 cd "$1"
-rm -rf apt root
+rm -rf apt files
 mkdir -p apt/lists/partial apt/archives/partial apt/empty apt/bin
 echo "deb [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] $mirror $suite main" > apt/sources.list
 cat > apt/apt.conf <<END
@@ -27,11 +27,11 @@ Acquire::Languages "none";
 END
 apt-get -c apt/apt.conf -qq update --error-on=any
 apt-get -c apt/apt.conf -qq install --download-only --no-install-recommends "${packages[@]}"
-for package in apt/archives/*.deb; do dpkg -x "$package" root; done
+for package in apt/archives/*.deb; do dpkg -x "$package" files; done
 
-libraries=$(echo "$PWD"/root/usr/lib/*-linux-gnu)
+libraries=$(echo "$PWD"/files/usr/lib/*-linux-gnu)
 for name in "${programs[@]}"; do
-    program=$(PATH=$PWD/root/usr/bin:$PWD/root/usr/sbin type -P "$name")
+    program=$(PATH=$PWD/files/usr/bin:$PWD/files/usr/sbin type -P "$name")
     if [[ $(ldd "$program" 2>&1) == *"not found"* ]]; then
         # It needs newer libraries than this system has, so it gets those of its own release.
         printf '#!/bin/sh\nexec "%s" --library-path "%s" "%s" "$@"\n' \
