@@ -133,6 +133,30 @@ public sealed class DashboardModelTests : IDisposable
         Assert.Equal((status, leader, 20_000 - match), (view.Status, view.Leader, view.Replicas[1].Lag));
     }
 
+    [Theory]
+    [InlineData(true, 1, 0, 0, 0, "Scheduled")]
+    [InlineData(true, -59_999, 5, 0, 0, "Running")]
+    [InlineData(true, -60_000, 5, 0, 0, "Overdue")]
+    [InlineData(true, 1, 5, 6, 2, "Failing")]
+    [InlineData(false, 1, 5, 0, 0, "Interrupted")]
+    [InlineData(false, 1, 5, 6, 0, "No instance")]
+    [InlineData(false, -60_000, 5, 6, 0, "Overdue")]
+    public void A_job_is_rated_by_its_lock_and_its_runs(
+        bool isHeld, long next, long started, long ended, int failures, string status)
+    {
+        GroupReport group = Group();
+        group.Jobs.Add(new JobReport
+        {
+            HasInstance = isHeld,
+            NextUnixMs = next,
+            StartedUnixMs = started,
+            EndedUnixMs = ended,
+            Failures = failures,
+        });
+
+        Assert.Equal(status, Assert.Single(ViewOf(group).Work.Jobs).Status);
+    }
+
     [Fact]
     public void A_group_has_a_size_only_if_its_node_reports_one()
     {

@@ -10,6 +10,7 @@ using Microsoft.IdentityModel.JsonWebTokens;
 using Microsoft.IdentityModel.Tokens;
 using Replication.Grpc.Dashboard;
 using Replication.Grpc.Tests.Security;
+using Replication.Patterns.Scheduling;
 
 namespace Replication.AspNetCore.Tests;
 
@@ -165,6 +166,41 @@ public sealed class DashboardTests : Applications
 
         await File.WriteAllTextAsync(PathOf("policy.yaml"), Policy.Replace("[ann]", "[root]", StringComparison.Ordinal));
         await Wait.UntilAsync(async () => await StatusAsync(app, Token("ann")) == HttpStatusCode.Forbidden);
+    }
+
+    [Fact]
+    public async Task Jobs_indexes_and_outboxes_need_rights_on_what_they_name()
+    {
+        WebApplication app = await StartGuardedAsync();
+        foreach (string name in (string[])["orders", "payroll"])
+        {
+            IKeyValueStore store = Node(app).Host.KeyValueStore(name);
+            ScheduleState job = ScheduleState.Plan(null, new("0 2 * * *", "UTC"), DateTime.UtcNow, DateTime.UtcNow);
+            await store.PutAsync($"{ScheduleState.Prefix}secret-job", job.ToBytes());
+            await store.PutAsync($"{ScheduleState.Prefix}damaged", "{");
+            await store.PutAsync("_outbox/secret-log/1", "");
+            foreach (string prefix in (string[])["a/", "secret/"])
+            {
+                await Task.WhenAll("12".Select(id => store.PutStringAsync($"{prefix}{id}", """{"n":1}""")));
+                await store.CreateIndexAsync(new(prefix, "n", [new("n", IndexMemberType.Number)], isUnique: true));
+            }
+        }
+
+        DashboardState all = await UntilAsync(app, state => Task.FromResult(state.Work is
+        { Jobs.Count: 2, Outboxes.Count: 2, Indexes.Count: 4 } && state.Work.Indexes.All(row => row.Duplicates == 1)),
+            Token("root"));
+        Assert.All(all.Work.Indexes, index => Assert.Equal("Invalid", index.Status));
+
+        using HttpResponseMessage response = await GetAsync(app, Token("ann"));
+        string text = await response.Content.ReadAsStringAsync();
+        Assert.DoesNotContain("secret", text, StringComparison.Ordinal);
+        IndexView own = Assert.Single(JsonSerializer.Deserialize(text, DashboardJson.Web.DashboardState)!.Work.Indexes);
+        Assert.Equal(("orders", "a/"), (own.Group, own.Prefix));
+
+        // The page is built from reports, which callers can also request.
+        using ReplicationClient ann = new(new() { Endpoints = { Address(1) }, Token = Token("ann") });
+        var report = Assert.Single((await ann.CreateSurvey().RunAsync(Patience, default)).Groups);
+        Assert.True(report is { Jobs: [], UnreadyIndexes: [{ Prefix: "a/" }] }, $"{report}");
     }
 
     [Fact]

@@ -85,7 +85,10 @@ public static class JsonCollectionServiceCollectionExtensions
                 services, provider => HelperChecks.OutboxLog(HelperSources.Log(services, provider, outbox, user)));
             StartCheckService.Add(services, provider => HelperChecks.Writer(
                 provider, StoreOf(provider), $"The outbox of store '{store}'",
-                [.. SingletonJobService.PrefixesOf($"outbox:{outbox}", runsOnce: false), OutboxRows.PrefixOf(outbox)]));
+                [
+                    .. SingletonJobService.PrefixesOf($"outbox:{outbox}", JobKind.Singleton),
+                    OutboxRows.PrefixOf(outbox),
+                ]));
         }
 
         return services.AddSingleton<IHostedService>(provider => new JsonCollectionService<T>(

@@ -25,6 +25,19 @@ internal static partial class RegistrationEvents
         + "fail. To choose a default, register one of them again without a key.")]
     public static partial void InjectionIsAmbiguous(this ILogger logger, string type, string names);
 
+    [LoggerMessage(4037, LogLevel.Information, "Job '{Job}' runs its occurrence of {ScheduledAt:O}.")]
+    public static partial void OccurrenceStarted(this ILogger logger, string job, DateTimeOffset scheduledAt);
+
+    [LoggerMessage(4038, LogLevel.Error,
+        "Job '{Job}' failed in its occurrence of {ScheduledAt:O}. It runs again at {Due:O}.")]
+    public static partial void OccurrenceFailed(
+        this ILogger logger, string job, DateTimeOffset scheduledAt, DateTimeOffset due, Exception error);
+
+    [LoggerMessage(4039, LogLevel.Warning,
+        "Job '{Job}' was interrupted in its occurrence of {ScheduledAt:O}. The instance that gets the lock next "
+        + "repeats it.")]
+    public static partial void OccurrenceInterrupted(this ILogger logger, string job, DateTimeOffset scheduledAt);
+
     [LoggerMessage(4040, LogLevel.Error, "A part of this service cannot work: {Reason}")]
     public static partial void RegistrationRefused(this ILogger logger, string reason);
 }

@@ -1,31 +1,51 @@
 using System.Diagnostics;
 using Microsoft.Extensions.Logging;
+using Replication.Patterns.Scheduling;
 using Replication.Stores;
 
 namespace Replication;
 
+/// <summary>When a job runs.</summary>
+internal enum JobKind
+{
+    /// <summary>Whenever its instance gets the lock.</summary>
+    Singleton,
+
+    /// <summary>Until the store records its first success.</summary>
+    Seed,
+
+    /// <summary>At the times of a <see cref="ScheduleRunner"/>.</summary>
+    Scheduled,
+}
+
+/// <summary>The work of a job, which gets the partition that has its lock.</summary>
+internal delegate Task JobWork(IKeyValueStore partition, LockHandle held, CancellationToken token);
+
 /// <summary>Runs work while it holds a lock, and competes for the lock again after any failure.</summary>
 /// <remarks>A failure must not stop the host: each embedded node would take over and stop in turn.</remarks>
 internal sealed class SingletonJobService(
-    IServiceProvider services, HelperSource<PartitionedStore> store, string name,
-    Func<LockHandle, CancellationToken, Task> work, ILogger logger)
+    IServiceProvider services, HelperSource<PartitionedStore> store, string name, JobKind kind, JobWork work,
+    ILogger logger)
     : HostedWork(services)
 {
+    /// <summary>How long a stop waits for the record of finished work, which would otherwise run again.</summary>
+    public static readonly TimeSpan MarkGrace = TimeSpan.FromSeconds(2);
+
     private static readonly TimeSpan MaxPause = TimeSpan.FromSeconds(30);
     private static readonly TimeSpan StopPatience = TimeSpan.FromSeconds(10);
-    private static readonly TimeSpan MarkGrace = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan SchedulePause = TimeSpan.FromMilliseconds(50);
     private static readonly RetrySchedule Pauses = new(TimeSpan.FromMilliseconds(500), MaxPause);
 
     /// <summary>Gets whether the store records the first success, after which no instance runs the work.</summary>
-    public bool RunsOnce { get; init; }
+    public bool RunsOnce => kind == JobKind.Seed;
 
     public string Name => name;
 
-    private string DoneKey => $"{LibraryKeys.Seeded}/{name}";
+    private string DoneKey => RecordKeyOf(name, JobKind.Seed)!;
 
-    /// <summary>Gets the keys of a job's lock and of a seed's mark.</summary>
-    public static string[] PrefixesOf(string name, bool runsOnce) =>
-        [$"{LibraryKeys.Locks}/job:{name}/", .. runsOnce ? [$"{LibraryKeys.Seeded}/{name}"] : (string[])[]];
+    /// <summary>Gets the keys of a job's lock, and of what the store records of it.</summary>
+    public static string[] PrefixesOf(string name, JobKind kind) =>
+        [$"{LibraryKeys.Locks}/job:{name}/", .. RecordKeyOf(name, kind) is { } key ? [key] : (string[])[]];
 
     protected override Task WorkAsync(CancellationToken stop) => store.Turns.RunAsync(store.Name, RunAsync, stop);
 
@@ -34,6 +54,7 @@ internal sealed class SingletonJobService(
         for (int failures = 0; !stoppingToken.IsCancellationRequested; failures++)
         {
             long start = Stopwatch.GetTimestamp();
+            TimeSpan? pause = null;
             try
             {
                 if (await IsDoneAsync(stoppingToken).ConfigureAwait(false)
@@ -42,6 +63,9 @@ internal sealed class SingletonJobService(
                 {
                     return;
                 }
+
+                // A schedule has only lost its lock, as it does whenever a test advances its clock.
+                pause = kind == JobKind.Scheduled ? SchedulePause : null;
             }
             catch (OperationCanceledException) when (stoppingToken.IsCancellationRequested)
             {
@@ -53,7 +77,7 @@ internal sealed class SingletonJobService(
             }
 
             failures = Stopwatch.GetElapsedTime(start) > MaxPause ? 0 : failures;
-            await Task.Delay(Pauses.DelayOf(failures), stoppingToken)
+            await Task.Delay(pause ?? Pauses.DelayOf(failures), stoppingToken)
                 .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
     }
@@ -72,6 +96,13 @@ internal sealed class SingletonJobService(
             return error is not NotPrimaryException { IsFromStandby: true };
         }
     }
+
+    private static string? RecordKeyOf(string name, JobKind kind) => kind switch
+    {
+        JobKind.Seed => $"{LibraryKeys.Seeded}/{name}",
+        JobKind.Scheduled => ScheduleState.Prefix + name,
+        _ => null,
+    };
 
     private async Task<bool> HasMarkAsync(CancellationToken token) =>
         await store.CallAsync(whole => whole.GetBytesAsync(DoneKey, ReadConsistency.Linearizable, token), token)
@@ -96,8 +127,8 @@ internal sealed class SingletonJobService(
     // Returns whether the work is done for good.
     private async Task<bool> TakeTurnAsync(PartitionedStore whole, CancellationToken stop)
     {
-        // A seed's lock guards its mark, so the two share a partition.
-        IKeyValueStore locks = whole.PartitionFor(RunsOnce ? DoneKey : $"job:{name}");
+        // The lock guards the job's record, so the two share a partition.
+        IKeyValueStore locks = whole.PartitionFor(RecordKeyOf(name, kind) ?? $"job:{name}");
         LockHandle held = await locks.AcquireLockAsync($"job:{name}", cancellationToken: stop).ConfigureAwait(false);
         await using var release = held.ConfigureAwait(false);
         using var turn = CancellationTokenSource.CreateLinkedTokenSource(held.Lost, stop);
@@ -109,13 +140,12 @@ internal sealed class SingletonJobService(
             }
 
             logger.JobStarted(name, held.FencingToken);
-            await RunJobAsync(held, turn.Token).ConfigureAwait(false);
+            await RunJobAsync(locks, held, turn.Token).ConfigureAwait(false);
 
             // Work that returns after its cancellation may have left something out.
             turn.Token.ThrowIfCancellationRequested();
             if (RunsOnce)
             {
-                // A stop gives the mark time to commit, or the finished seed would run again.
                 using var giveUp = CancellationTokenSource.CreateLinkedTokenSource(held.Lost);
                 using CancellationTokenRegistration onStop = stop.Register(() => giveUp.CancelAfter(MarkGrace));
                 KeyValueTransaction record =
@@ -128,21 +158,22 @@ internal sealed class SingletonJobService(
             // A release would make the other instances repeat the finished work in turn.
             await Task.Delay(Timeout.InfiniteTimeSpan, turn.Token).ConfigureAwait(false);
         }
-        catch (OperationCanceledException) when (turn.IsCancellationRequested && !stop.IsCancellationRequested)
+        catch (Exception error) when (error is LockLostException lost ? lost.Key == held.Key
+            : error is OperationCanceledException && turn.IsCancellationRequested && !stop.IsCancellationRequested)
         {
-            logger.JobLostLock(name, store.Name);
-        }
-        catch (LockLostException error) when (error.Key == held.Key)
-        {
-            logger.JobLostLock(name, store.Name);
+            // A schedule reports an interrupted run itself. Between runs, nothing is lost.
+            if (kind != JobKind.Scheduled)
+            {
+                logger.JobLostLock(name, store.Name);
+            }
         }
 
         return false;
     }
 
-    private async Task RunJobAsync(LockHandle held, CancellationToken token)
+    private async Task RunJobAsync(IKeyValueStore partition, LockHandle held, CancellationToken token)
     {
-        Task running = Task.Run(() => work(held, token), token);
+        Task running = Task.Run(() => work(partition, held, token), token);
         await running.WaitAsync(token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         await running.WaitAsync(StopPatience, CancellationToken.None)
             .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);

@@ -68,6 +68,10 @@ internal sealed class Caller(AccessController access, Principal principal, Func<
         access.Policy.RightsOf(principal, group).AllowsAny(AnyRight, KeyRange.All)
         || (principal.Gateway is null && access.Policy.IsGateway(principal));
 
+    /// <summary>Tells whether the caller may see names and counts that come from all of some keys.</summary>
+    public bool Inspects(string group, KeyRange keys) => access.Policy.RightsOf(principal, group) is var rights
+        && (rights.ShowsAll(keys) || rights.AllowsAll(AccessRights.Admin, keys));
+
     public void RequireVisible(string group, string operation)
     {
         if (!Sees(group))

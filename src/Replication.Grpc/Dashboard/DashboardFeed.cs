@@ -74,6 +74,7 @@ internal sealed partial class DashboardFeed : IAsyncDisposable
             ],
             Links = [.. state.Links.Where(link => viewer.Sees(link.Group))],
             Consumers = [.. state.Consumers.Where(consumer => viewer.Sees(consumer.Group))],
+            Work = state.Work.For(viewer),
             Standby = state.Standby?.Where(viewer.Sees, showsProblems: isAdmin),
             Backup = isAdmin || state.Backup is null ? state.Backup : state.Backup with { Error = null },
             Sources = isAdmin ? state.Sources : [],

@@ -27,6 +27,8 @@ internal sealed record DashboardState(string Server)
 
     public IReadOnlyList<ConsumerView> Consumers { get; init; } = [];
 
+    public WorkView Work { get; init; } = WorkView.None;
+
     public StandbyView? Standby { get; init; }
 
     public BackupView? Backup { get; init; }

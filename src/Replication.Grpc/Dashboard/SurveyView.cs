@@ -39,6 +39,7 @@ internal static class SurveyView
                     .GroupBy(consumer => (consumer.Group, consumer.Name)).Select(Sum)
                     .Select(consumer => Check(consumer, survey)),
             ],
+            Work = WorkView.Of(survey, survey.Find(self)?.Report?.UnixTimeMs ?? 0),
             Standby = StandbyView.Of(survey),
             Backup = BackupView.Of(survey),
         };

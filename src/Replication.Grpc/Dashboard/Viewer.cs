@@ -38,6 +38,9 @@ internal sealed class Viewer(Caller? caller)
     public bool Sees(string group) =>
         caller is null || (_visible.TryGetValue(group, out bool sees) ? sees : _visible[group] = caller.Sees(group));
 
+    /// <inheritdoc cref="Caller.Inspects"/>
+    public bool Inspects(string group, KeyRange keys) => caller?.Inspects(group, keys) != false;
+
     /// <summary>Tells whether the viewer has <c>admin</c> on all keys of a store.</summary>
     public bool Administers(string store) =>
         caller?.Access.Policy.RightsOf(caller.Principal, store).AllowsAll(AccessRights.Admin, KeyRange.All) != false;

@@ -46,6 +46,14 @@ internal sealed class DiagnosticsService(NodeReporter reporter, ApiErrors errors
             file.Problem = caller is { AdministersAll: false } ? "" : file.Problem;
         }
 
+        if (report is not null && caller is not null && member.IsNone)
+        {
+            foreach (GroupReport group in report.Groups)
+            {
+                WorkReports.Filter(group, caller);
+            }
+        }
+
         return reporter.WithPlacement(
                 report, name => !member.IsNone || caller?.Sees(name) != false, request.IncludePlan)
             ?? throw errors.Starting("", WriteOutcome.Unspecified);

@@ -227,12 +227,16 @@ internal sealed class NodeReporter(
                 Events = log.Events,
                 OldestAgeMs = (long)sample.AgeOf(log).TotalMilliseconds,
             }));
+            report.Jobs.AddRange(sample.Jobs.Select(WorkReports.Of));
         }
 
         if (group is { Store: not null, Engine: LsmEngine engine, Client.IsWitness: false })
         {
             (report.KeyCount, report.DataBytes) = (engine.Keys, engine.DataBytes);
-            report.Indexes = group.Store.LocalIndexes is [_, ..] indexes ? Count(indexes) : null;
+            IndexInfo[] indexes = group.Store.LocalIndexes;
+            report.Indexes = indexes is [] ? null : Count(indexes);
+            report.UnreadyIndexes.AddRange(
+                indexes.Where(index => index.State != IndexState.Ready).Select(WorkReports.Of));
         }
 
         return report;

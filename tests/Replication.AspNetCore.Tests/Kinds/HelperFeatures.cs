@@ -25,6 +25,9 @@ internal static class HelperFeatures
             (here, other) => RunsAsync(here, other, "job")) { IsHosted = true },
         new("[Seeds](jobs.md#seeding)", at => at.Services.AddSeedJob<Seed>("shop", $"seed-{at.Id}"),
             SeedsAsync) { IsHosted = true },
+        new("[Scheduled jobs](jobs.md#scheduled-jobs)",
+            at => at.Services.AddScheduledJob<Tick>("shop", $"tick-{at.Id}", "@every_second"),
+            (here, other) => RunsAsync(here, other, "tick")) { IsHosted = true },
         new("[Locks](locks.md)", _ => { }, LocksAsync),
         new("[Distributed cache](distributed-cache.md)",
             at => at.Services.AddKeyValueCache("shop", $"app/{at.Id}/cache/"), CachesAsync),
@@ -215,6 +218,16 @@ internal static class HelperFeatures
         {
             seen.Enqueue("seed");
             return Task.CompletedTask;
+        }
+    }
+
+    private sealed class Tick(ConcurrentQueue<string> seen) : IScheduledJob
+    {
+        // No other occurrence starts while this one runs.
+        public Task RunAsync(DateTimeOffset scheduledAt, LockHandle held, CancellationToken cancellationToken)
+        {
+            seen.Enqueue("tick");
+            return Task.Delay(Timeout.Infinite, cancellationToken);
         }
     }
 

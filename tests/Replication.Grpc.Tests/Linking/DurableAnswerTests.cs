@@ -27,8 +27,7 @@ public sealed class DurableAnswerTests : TwoSiteTest
         await using ServiceProvider services = new ServiceCollection().BuildServiceProvider();
         using SingletonJobService seed = new(
             services, new HelperSource<PartitionedStore>("kv", new("kv", [store.WithDurability(Geo)])), "s",
-            (_, _) => Task.CompletedTask, NullLogger.Instance)
-        { RunsOnce = true };
+            JobKind.Seed, (_, _, _) => Task.CompletedTask, NullLogger.Instance);
 
         Task<WriteDurability>[] answers =
         [
@@ -99,9 +98,8 @@ public sealed class DurableAnswerTests : TwoSiteTest
         async Task SeedAsync(PartitionedStore handle)
         {
             using SingletonJobService seed = new(
-                services, new HelperSource<PartitionedStore>("items", handle), "s", (_, _) => Task.CompletedTask,
-                NullLogger.Instance)
-            { RunsOnce = true };
+                services, new HelperSource<PartitionedStore>("items", handle), "s", JobKind.Seed,
+                (_, _, _) => Task.CompletedTask, NullLogger.Instance);
             await seed.RunAsync(default);
         }
     }

@@ -18,9 +18,7 @@ internal sealed class LockQueue
     {
         ArgumentNullException.ThrowIfNull(store);
         ArgumentException.ThrowIfNullOrEmpty(name);
-
-        // Without escaping, the queue of "a" would include that of "a/b".
-        _prefix = $"{root}/{new StringBuilder(name).Replace("%", "%25").Replace("/", "%2F")}/";
+        _prefix = PrefixOf(root, name);
         (Store, _range) = (store, KeyRange.Prefix(_prefix));
     }
 
@@ -31,6 +29,10 @@ internal sealed class LockQueue
     public static LockQueue OfLock(IKeyValueStore store, string name) => new(store, LibraryKeys.Locks, name);
 
     public static LockQueue OfElection(IKeyValueStore store, string name) => new(store, LibraryKeys.Elections, name);
+
+    // Without escaping, the queue of "a" would include that of "a/b".
+    public static string PrefixOf(string root, string name) =>
+        $"{root}/{new StringBuilder(name).Replace("%", "%25").Replace("/", "%2F")}/";
 
     /// <inheritdoc cref="LocalContenders.Enter"/>
     public LocalContenders Enter() => LocalContenders.Enter(Store, _prefix);

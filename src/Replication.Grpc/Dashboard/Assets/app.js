@@ -8,11 +8,13 @@ import {
   unprotectedTable, verdict,
 } from './panels.js';
 import { clusterModel, gatewayModel } from './topology.js';
+import { backlogTable, indexTable, jobTable } from './work.js';
 
 const interval = 1000, timeout = 8000;
 const tokenKey = `replication-token:${location.pathname}`;
 const main = document.querySelector('main');
-const limits = { groups: pageSize, consumers: pageSize, links: pageSize, sources: pageSize, unprotected: pageSize };
+const tables = ['groups', 'backlogs', 'consumers', 'jobs', 'indexes', 'links', 'sources', 'unprotected'];
+const limits = Object.fromEntries(tables.map(id => [id, pageSize]));
 const pointers = {};
 let token = stored(storage => storage.getItem(tokenKey));
 let state = null, failure = null, selected = null, timer = 0, polls = 0;
@@ -55,8 +57,8 @@ async function request() {
 function setToken(value) {
   [token, state, selected] = [value, null, null];
   stored(storage => value ? storage.setItem(tokenKey, value) : storage.removeItem(tokenKey));
-  ['summary', 'focus', 'diagram', 'throughput', 'latency', 'groups', 'consumers', 'links', 'backup', 'sources',
-    'events', 'standby', 'unprotected'].forEach(id => render(byId(id)));
+  ['summary', 'focus', 'diagram', 'throughput', 'latency', 'backup', 'events', 'standby', ...tables]
+    .forEach(id => render(byId(id)));
 }
 
 // A browser that blocks storage throws. The token then lasts until the page is reloaded.
@@ -131,12 +133,18 @@ function drawTables() {
   const matches = name => name.toLowerCase().includes(filter);
   byId('groups-card').hidden = state.isGateway;
   byId('consumers-card').hidden = state.consumers.length === 0;
+  byId('backlogs-card').hidden = state.isGateway || state.standby?.role === 'standby';
+  byId('jobs-card').hidden = state.work.jobs.length === 0;
+  byId('indexes-card').hidden = state.work.indexes.length === 0;
   byId('links-card').hidden = state.links.length === 0;
   byId('standby-card').hidden = !state.standby;
   byId('backup-card').hidden = !state.backup;
   byId('sources-card').hidden = !state.isGateway && state.sources.length === 0;
   render(byId('groups'), groupTable(state.groups.filter(group => matches(group.name)), selected, limits.groups));
   render(byId('consumers'), consumerTable(state.consumers.filter(each => matches(each.group)), limits.consumers));
+  render(byId('backlogs'), backlogTable(state.work, matches, limits.backlogs));
+  render(byId('jobs'), jobTable(state.work.jobs.filter(job => matches(job.group)), state.work.time, limits.jobs));
+  render(byId('indexes'), indexTable(state.work.indexes.filter(index => matches(index.group)), limits.indexes));
   render(byId('links'), linkTable(state.links.filter(link => matches(link.group)), limits.links));
   render(byId('standby'), state.standby ? standbyTable(state.standby) : []);
   render(byId('unprotected'), state.standby ? unprotectedTable(state.standby, matches, limits.unprotected) : []);

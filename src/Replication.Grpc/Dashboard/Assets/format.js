@@ -9,6 +9,8 @@ export const plural = (value, one, many = `${one}s`) => `${exact(value)} ${value
 
 export const clock = time => new Date(time).toLocaleTimeString('en-GB');
 
+export const dateTime = time => new Date(time).toLocaleString('en-GB', { dateStyle: 'medium', timeStyle: 'short' });
+
 export const capitalize = text => text.charAt(0).toUpperCase() + text.slice(1);
 
 export const host = address => address.replace(/^\w+:\/\//, '').replace(/\/$/, '');

@@ -4,8 +4,8 @@ import { bytes, capitalize, clock, count, duration, exact, highest, host, plural
 
 export const pageSize = 12;
 
-const named = text => html('bdi', {}, text);
-const pill = item => html('span', { class: `pill ${item.health}` }, item.status);
+export const named = text => html('bdi', {}, text);
+export const pill = item => html('span', { class: `pill ${item.health}` }, item.status);
 const worstFirst = items => items.toSorted((a, b) => rank(b) - rank(a));
 const isBad = item => item.health === 'warning' || item.health === 'critical';
 
@@ -27,6 +27,9 @@ export function verdict(state) {
     state.standby && sentence(state.standby.unprotected.filter(copy => copy.status === 'Unprotected'), 'No copy of'),
     ...byStatus(state.links.filter(link => !link.isManaged || !state.standby || !isBad(state.standby)), 'Link'),
     ...byStatus(state.consumers, 'Consumer'),
+    ...byStatus(state.work.outboxes, 'Outbox to'),
+    ...byStatus(state.work.jobs, 'Job'),
+    ...byStatus(state.work.indexes, 'Index'),
     ...byStatus(state.sources, 'Source'),
     state.backup && isBad(state.backup) && `Backup schedule: ${state.backup.status.toLowerCase()}.`,
   ].filter(Boolean);
@@ -181,7 +184,7 @@ export function eventList(events) {
 }
 
 // In a heading, # aligns the column to the right and ~ hides it on a phone.
-function table(id, headings, items, limit, cells) {
+export function table(id, headings, items, limit, cells) {
   if (items.length === 0) return html('p', { class: 'empty' }, 'Nothing to show.');
   const styles = headings.map(text =>
     ({ class: `${text.includes('#') ? 'number' : ''} ${text.includes('~') ? 'optional' : ''}` }));

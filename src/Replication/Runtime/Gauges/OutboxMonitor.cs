@@ -101,7 +101,12 @@ internal sealed class OutboxMonitor(Func<IEnumerable<HostedGroup>> groups, TimeP
         OutboxBacklog[] logs = last?.HistoryId == head.HistoryId && last.Revision == head.Revision
             ? known
             : Array.ConvertAll(OutboxBacklog.Read(group.Store!.Replica, stop), KeepAge);
-        return new(head.HistoryId, head.Revision, time.GetUtcNow().ToUnixTimeMilliseconds(), logs);
+        return new(head.HistoryId, head.Revision, time.GetUtcNow().ToUnixTimeMilliseconds(), logs)
+        {
+            Jobs = last?.HistoryId == head.HistoryId && last.Revision == head.Revision
+                ? last.Jobs
+                : StoredJob.Read(group.Store!.Replica, stop),
+        };
 
         // An event must not get younger when the history is trimmed.
         OutboxBacklog KeepAge(OutboxBacklog log) =>
@@ -138,6 +143,8 @@ internal sealed class OutboxMonitor(Func<IEnumerable<HostedGroup>> groups, TimeP
     /// <summary>The backlogs of one store at a revision, and at a time in Unix milliseconds.</summary>
     public sealed record StoreSample(long HistoryId, long Revision, long At, OutboxBacklog[] Logs)
     {
+        public StoredJob[] Jobs { get; init; } = [];
+
         public TimeSpan AgeOf(OutboxBacklog log) => TimeSpan.FromMilliseconds(Math.Max(0, At - log.Since));
 
         public QueueSummary[] Queues { get; init; } = [];
