@@ -26,6 +26,12 @@ builder.Services.AddJsonCollection(store: "orders", prefix: "sales/", ShopJson.D
 builder.Services.AddInboxConsumer<DailySales>(log: "events", name: "daily-sales", store: "orders");
 // end
 
+// snippet: background
+builder.Services.AddHttpClient()
+    .AddJsonQueue(store: "orders", name: "webhooks", ShopJson.Default.Webhook).AddHandler<WebhookSender>()
+    .AddScheduledJob<SalesReport>(store: "orders", name: "sales-report", cron: "0 2 * * *");
+// end
+
 builder.Services.AddSeedJob<EventRetention>(store: "orders", name: "event-retention");
 builder.Services.AddProblemDetails()
     .ConfigureHttpJsonOptions(json => json.SerializerOptions.TypeInfoResolverChain.Add(ShopJson.Default));
@@ -47,6 +53,7 @@ if (builder.Configuration["OTEL_EXPORTER_OTLP_ENDPOINT"] is not null)
 var app = builder.Build();
 var orders = app.Services.GetRequiredService<JsonCollection<Order>>();
 var carts = app.Services.GetRequiredService<JsonCollection<Cart>>();
+var webhooks = app.Services.GetRequiredService<JsonQueue<Webhook>>();
 var api = app.MapGroup("").AddEndpointFilter(async (context, next) =>
 {
     try
@@ -91,6 +98,7 @@ api.MapPost("/carts/{id}/checkout", async (string id, string? coupon) =>
         Order order = new(cart.Item, cart.Quantity, cart.Customer, coupon);
         tx.Delete(carts, id);
         tx.Add(orders, id, order, Event("placed", order));
+        tx.Enqueue(webhooks, new("checkout", id, order.Quantity));
         return tx.Commit();
     });
     return result.Succeeded ? Results.Created($"/orders/{id}", null) : Refused(result.Status, result.Reason);
@@ -157,5 +165,6 @@ internal sealed record Cart(string Item, int Quantity, string Customer);
 [JsonSerializable(typeof(JsonPage<Order>))]
 [JsonSerializable(typeof(JsonPage<long>))]
 [JsonSerializable(typeof(JsonItem<Cart>))]
+[JsonSerializable(typeof(Webhook))]
 [JsonSerializable(typeof(IAsyncEnumerable<IReadOnlyDictionary<string, string>>))]
 internal sealed partial class ShopJson : JsonSerializerContext;

@@ -179,6 +179,7 @@ public sealed class DashboardTests : Applications
             await store.PutAsync($"{ScheduleState.Prefix}secret-job", job.ToBytes());
             await store.PutAsync($"{ScheduleState.Prefix}damaged", "{");
             await store.PutAsync("_outbox/secret-log/1", "");
+            await new JsonQueue<int>(store, $"{name}-queue").EnqueueAsync(1);
             foreach (string prefix in (string[])["a/", "secret/"])
             {
                 await Task.WhenAll("12".Select(id => store.PutStringAsync($"{prefix}{id}", """{"n":1}""")));
@@ -187,13 +188,13 @@ public sealed class DashboardTests : Applications
         }
 
         DashboardState all = await UntilAsync(app, state => Task.FromResult(state.Work is
-        { Jobs.Count: 2, Outboxes.Count: 2, Indexes.Count: 4 } && state.Work.Indexes.All(row => row.Duplicates == 1)),
-            Token("root"));
+        { Jobs.Count: 2, Outboxes.Count: 2, Queues.Count: 2, Indexes.Count: 4 }
+            && state.Work.Indexes.All(row => row.Duplicates == 1)), Token("root"));
         Assert.All(all.Work.Indexes, index => Assert.Equal("Invalid", index.Status));
 
         using HttpResponseMessage response = await GetAsync(app, Token("ann"));
         string text = await response.Content.ReadAsStringAsync();
-        Assert.DoesNotContain("secret", text, StringComparison.Ordinal);
+        Assert.DoesNotMatch("secret|payroll", text);
         IndexView own = Assert.Single(JsonSerializer.Deserialize(text, DashboardJson.Web.DashboardState)!.Work.Indexes);
         Assert.Equal(("orders", "a/"), (own.Group, own.Prefix));
 

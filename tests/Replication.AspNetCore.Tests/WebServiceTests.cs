@@ -1,6 +1,10 @@
 using System.Net;
+using System.Threading.Channels;
+using Microsoft.AspNetCore.Builder;
+using Microsoft.AspNetCore.Hosting;
 using Microsoft.AspNetCore.Mvc.Testing;
 using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Time.Testing;
 
 namespace Replication.AspNetCore.Tests;
@@ -38,6 +42,65 @@ public sealed class WebServiceTests
 
         async Task<IEnumerable<string>> OrdersOfAsync(string name) =>
             (await http.GetFromJsonAsync<JsonPage<object>>($"/customers/{name}/orders"))!.Items.Select(item => item.Id);
+    }
+
+    [Fact]
+    public async Task A_checkout_and_the_nightly_job_send_webhooks_until_the_receiver_accepts_them()
+    {
+        var received = Channel.CreateUnbounded<string>();
+        int calls = 0;
+        WebApplicationBuilder builder = WebApplication.CreateEmptyBuilder(new());
+        builder.WebHost.UseKestrelCore().UseUrls("http://127.0.0.1:0");
+        await using WebApplication receiver = builder.Build();
+        receiver.Run(async call =>
+        {
+            using StreamReader body = new(call.Request.Body);
+            received.Writer.TryWrite(await body.ReadToEndAsync());
+            call.Response.StatusCode = Interlocked.Increment(ref calls) == 1 ? 503 : 204;
+        });
+        await receiver.StartAsync();
+
+        FakeTimeProvider clock = new(new(2030, 1, 1, 12, 0, 0, TimeSpan.Zero));
+        await using var factory = new WebApplicationFactory<Program>().WithWebHostBuilder(web => web
+            .UseSetting("WebhookUrl", receiver.Urls.Single())
+            .ConfigureServices(services => services.UseIsolatedReplicationNode(clock).ConfigureHttpClientDefaults(
+                http => http.ConfigurePrimaryHttpMessageHandler(() => new SocketsHttpHandler { UseProxy = false }))));
+        using HttpClient http = factory.CreateClient();
+        await BuyAsync(http);
+
+        const string Checkout = """{"type":"checkout","id":"1","quantity":3}""";
+        Assert.Equal(Checkout, await NextAsync());
+        await UntilAsync(async () => (await http.GetStringAsync("/sales")).Contains("\"value\":3,"));
+
+        // The retry waits for the fake clock too.
+        await UntilAsync(() =>
+        {
+            clock.Advance(TimeSpan.FromMilliseconds(100));
+            return received.Reader.Count > 0;
+        });
+        Assert.Equal(Checkout, await NextAsync());
+        await UntilAsync(async () => await QueuedKeysAsync(factory.Services) == 0);
+        clock.Advance(TimeSpan.FromDays(1));
+        Assert.Equal(
+            """{"type":"sales","id":"2030-01-01","quantity":3}""",
+            await received.Reader.ReadAllAsync().FirstAsync(body => body != Checkout).AsTask().WaitAsync(Patience));
+
+        Task<string> NextAsync() => received.Reader.ReadAsync().AsTask().WaitAsync(Patience);
+    }
+
+    [Fact]
+    public async Task Without_a_receiver_the_service_calls_nobody_and_logs_no_warning()
+    {
+        using LoggedEvents log = new();
+        await using var factory = new WebApplicationFactory<Program>().WithWebHostBuilder(web => web
+            .ConfigureServices(services => services.UseIsolatedReplicationNode().AddSingleton<ILoggerProvider>(log)
+                .ConfigureHttpClientDefaults(http => http.ConfigurePrimaryHttpMessageHandler(() => new NoNetwork()))));
+        using HttpClient http = factory.CreateClient();
+
+        await BuyAsync(http);
+
+        await UntilAsync(async () => log.Problems is not [] || await QueuedKeysAsync(factory.Services) == 0);
+        Assert.Empty(log.Problems);
     }
 
     [Fact]
@@ -79,5 +142,21 @@ public sealed class WebServiceTests
             Assert.Equal(status, response.StatusCode);
             return response.Headers.ETag?.Tag;
         }
+    }
+
+    private static async Task BuyAsync(HttpClient http)
+    {
+        using var put = await http.PutAsJsonAsync("/carts/1", new { Item = "tea", Quantity = 3, Customer = "ada" });
+        using HttpResponseMessage checkout = await http.PostAsync("/carts/1/checkout", null);
+        Assert.Equal(HttpStatusCode.Created, checkout.StatusCode);
+    }
+
+    private static async Task<long> QueuedKeysAsync(IServiceProvider services) =>
+        await services.GetRequiredService<IKeyValueStore>().CountAsync("_queues/webhooks/v1/msg/");
+
+    private sealed class NoNetwork : HttpMessageHandler
+    {
+        protected override Task<HttpResponseMessage> SendAsync(HttpRequestMessage request, CancellationToken token) =>
+            throw new InvalidOperationException($"The service called {request.RequestUri}.");
     }
 }

@@ -7,11 +7,12 @@ namespace Replication.Grpc.Dashboard;
 /// <summary>The background work of the services that use a cluster. The partitions of a store share their rows.
 /// </summary>
 internal sealed record WorkView(
-    IReadOnlyList<BacklogView> Outboxes, IReadOnlyList<JobView> Jobs, IReadOnlyList<IndexView> Indexes)
+    IReadOnlyList<BacklogView> Outboxes, IReadOnlyList<BacklogView> Queues, IReadOnlyList<JobView> Jobs,
+    IReadOnlyList<IndexView> Indexes)
 {
     private const long LateMs = 60_000;
 
-    public static WorkView None { get; } = new([], [], []);
+    public static WorkView None { get; } = new([], [], [], []);
 
     /// <summary>Gets the node's time, which follows a test's clock as the jobs do.</summary>
     public long Time { get; init; }
@@ -20,6 +21,7 @@ internal sealed record WorkView(
     /// <param name="now">The time, in Unix milliseconds.</param>
     public static WorkView Of(Survey survey, long now) => new(
         Rows(survey, group => group.Outboxes, outbox => outbox.Log, ViewOf),
+        Rows(survey, group => group.Queues, queue => queue.Name, ViewOf),
         Rows(survey, group => group.Jobs, job => job.Name, (store, jobs) => ViewOf(store, jobs[0], now)),
         Rows(survey, group => group.UnreadyIndexes, index => (index.Prefix, index.Name), ViewOf))
     {
@@ -29,6 +31,7 @@ internal sealed record WorkView(
     public WorkView For(Viewer viewer) => this with
     {
         Outboxes = [.. Outboxes.Where(outbox => viewer.Sees(outbox.Group) && viewer.Sees(outbox.Name))],
+        Queues = [.. Queues.Where(queue => viewer.Sees(queue.Group))],
         Jobs = [.. Jobs.Where(job => viewer.Inspects(job.Group, WorkReports.KeysOfJob(job.Name)))],
         Indexes = [.. Indexes.Where(index => viewer.Inspects(index.Group, KeyRange.Prefix(index.Prefix)))],
     };
@@ -50,6 +53,21 @@ internal sealed record WorkView(
         return new(store, parts[0].Log, health, status, parts.Sum(part => part.Events), age / 1000.0)
         {
             IsCapped = parts.Any(part => part.Events >= OutboxBacklog.MaxEvents),
+        };
+    }
+
+    private static BacklogView ViewOf(string store, QueueReport[] parts)
+    {
+        (long age, long dead) = (parts.Max(part => part.OldestAgeMs), parts.Sum(part => part.Dead));
+        (Condition health, string status) = age >= LateMs ? (Condition.Warning, "Lagging")
+            : dead > 0 ? (Condition.Warning, "Dead messages")
+            : parts.Any(part => part.Running + part.Backlog > 0) ? (Condition.Ok, "Active")
+            : (Condition.Ok, "Idle");
+        return new(store, parts[0].Name, health, status, parts.Sum(part => part.Backlog), age / 1000.0)
+        {
+            IsCapped = parts.Any(part => part.Backlog >= StoredQueues.MaxCount),
+            Running = parts.Sum(part => part.Running),
+            Dead = dead,
         };
     }
 
@@ -83,6 +101,10 @@ internal sealed record BacklogView(string Group, string Name, Condition Health, 
 {
     /// <summary>Gets whether the count stopped at its limit.</summary>
     public bool IsCapped { get; init; }
+
+    public long? Running { get; init; }
+
+    public long? Dead { get; init; }
 }
 
 internal sealed record JobView(

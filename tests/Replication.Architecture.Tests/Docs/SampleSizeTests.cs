@@ -15,8 +15,8 @@ public sealed class SampleSizeTests
     }
 
     [Fact]
-    public void The_order_service_has_less_than_120_lines_of_code() =>
-        Assert.InRange(Lines(Repository.Read("samples/WebService/Program.cs")), 1, 119);
+    public void The_order_service_has_less_than_125_lines_of_code() =>
+        Assert.InRange(Lines(Repository.Read("samples/WebService/Program.cs")), 1, 124);
 
     [Fact]
     public void Lines_are_counted_without_blank_ones_and_comments() =>

@@ -28,6 +28,7 @@ export function verdict(state) {
     ...byStatus(state.links.filter(link => !link.isManaged || !state.standby || !isBad(state.standby)), 'Link'),
     ...byStatus(state.consumers, 'Consumer'),
     ...byStatus(state.work.outboxes, 'Outbox to'),
+    ...byStatus(state.work.queues, 'Queue'),
     ...byStatus(state.work.jobs, 'Job'),
     ...byStatus(state.work.indexes, 'Index'),
     ...byStatus(state.sources, 'Source'),

@@ -7,13 +7,18 @@ const title = (name, ...notes) =>
   [html('b', {}, named(name)), html('small', {}, notes.map((note, i) => [i > 0 && ' · ', named(note)]))];
 
 export function backlogTable(work, matches, limit) {
-  const items = work.outboxes.map(item => ({ ...item, kind: 'outbox' })).filter(item => matches(item.group));
+  const items = [
+    ...work.outboxes.map(item => ({ ...item, kind: 'outbox' })),
+    ...work.queues.map(item => ({ ...item, kind: 'queue' })),
+  ].filter(item => matches(item.group));
   return items.length === 0 ? html('p', { class: 'empty' }, 'No backlog is reported.')
-    : table('backlogs', ['Name', 'Status', '#Waiting', '#Oldest'], items, limit, item => [
+    : table('backlogs', ['Name', 'Status', '#Waiting', '#Oldest', '#~Running', '#~Dead'], items, limit, item => [
       title(item.name, item.kind, item.group),
       pill(item),
       `${count(item.count)}${item.isCapped ? '+' : ''}`,
-      duration(item.age),
+      duration(item.count > 0 ? item.age : null),
+      count(item.running),
+      count(item.dead),
     ]);
 }
 

@@ -2,6 +2,9 @@ using System.Collections.Concurrent;
 using System.Diagnostics;
 using System.Globalization;
 using System.Text.RegularExpressions;
+using Microsoft.Extensions.Configuration;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Hosting;
 using Microsoft.Playwright;
 using static Microsoft.Playwright.Assertions;
 
@@ -87,6 +90,47 @@ public sealed partial class DashboardBrowserTests(Browser browser) : IClassFixtu
         await Expect(Page.Locator(".node .badge")).ToHaveTextAsync("Leads 2");
         await LookAsync("partitions");
         Assert.Empty(_problems);
+    }
+
+    [Fact]
+    public async Task It_shows_the_backlogs_jobs_and_invalid_indexes_of_a_service()
+    {
+        await _tool.ServeAsync($"dev --json --port {_ports[0]} --nodes 1 --data-directory data --http {Http(1)}");
+        await _tool.RunAsync($"store create shop --partitions 2 --endpoints {Address(1)} --timeout 1min");
+        HostApplicationBuilder builder = Host.CreateEmptyApplicationBuilder(new());
+        builder.Configuration.AddCommandLine([$"Client:Endpoints=http://{Address(1)}"]);
+        builder.Services.AddReplicationClient(builder.Configuration.GetSection("Client"))
+            .AddKeyValueStore("kv").AddPartitionedStore("shop", 2);
+        builder.Services.AddScheduledJob<Job>("shop", "statements", "0 14 29 2 *", "Europe/Berlin")
+            .AddScheduledJob<Job>("kv", Markup, "@every_second").AddJsonQueue<int>("shop", "webhooks");
+        using IHost service = builder.Build();
+        await service.StartAsync();
+        JsonQueue<int> webhooks = service.Services.GetRequiredService<JsonQueue<int>>();
+        await Task.WhenAll(Enumerable.Range(0, 20).Select(i => webhooks.EnqueueAsync(i, $"{i}")));
+        IKeyValueStore store = service.Services.GetRequiredKeyedService<IKeyValueStore>("kv");
+        string[] keys = [$"{Markup}/1", $"{Markup}/2", $"_outbox/{Uri.EscapeDataString(Markup)}/1"];
+        await Task.WhenAll(keys.Select(key => store.PutStringAsync(key, """{"n":1}""")));
+        await store.CreateIndexAsync(new($"{Markup}/", "coupon", [new("n", IndexMemberType.Number)], isUnique: true));
+
+        await OpenAsync(1);
+
+        await Expect(Row("backlogs", "webhooks").Nth(2)).ToHaveTextAsync("20");
+        await Expect(Row("backlogs", Markup).Nth(2)).ToHaveTextAsync("1");
+        await Expect(Row("jobs", "statements")).ToContainTextAsync(["Europe/Berlin", "Scheduled", "Never", "29 Feb"]);
+        await Expect(Row("jobs", Markup).Nth(2)).ToContainTextAsync("took");
+        await Expect(Row("indexes", Markup).Nth(3)).ToHaveTextAsync("1");
+        await Expect(Page.Locator("#banner")).ToContainTextAsync($"Job {Markup}: failing.");
+        await Expect(Page.Locator("#banner")).ToContainTextAsync("Index coupon: invalid.");
+        await Expect(Page.Locator("main img, #banner img, bdi *")).ToHaveCountAsync(0);
+        await LookAsync("work");
+
+        await store.DeleteAsync(keys[0]);
+        await service.StopAsync();
+        await Expect(Page.Locator("#indexes-card")).ToBeHiddenAsync();
+        await Expect(Row("jobs", "statements").Nth(1)).ToHaveTextAsync("No instance");
+        Assert.Empty(_problems);
+
+        ILocator Row(string table, string text) => Page.Locator($"#{table} tr", new() { HasText = text }).Locator("td");
     }
 
     [Fact]
@@ -201,5 +245,11 @@ public sealed partial class DashboardBrowserTests(Browser browser) : IClassFixtu
             return await _tool.ServeAsync(
                 $"run {identity} --stores kv,{Markup} --http {Http(node)} --timing wan --exit-with-input true");
         }));
+    }
+
+    private sealed class Job : IScheduledJob
+    {
+        public Task RunAsync(DateTimeOffset scheduledAt, LockHandle held, CancellationToken cancellationToken) =>
+            Task.FromException(new InvalidOperationException("bug"));
     }
 }

@@ -82,6 +82,7 @@ public sealed class TemplateTests : IDisposable
         string[] created = File.ReadAllLines($"{folder}/Program.cs");
         Assert.All(sample.Except(created), line => Assert.Matches("^//|[Ee]xtra|PublicDashboard|AllowAnonymous", line));
         Assert.All(created.Except(sample), line => Assert.Matches("IsDevelopment|ExampleOrder", line));
+        Assert.DoesNotContain("snippet", File.ReadAllText($"{folder}/Webhooks.cs"));
         Assert.DoesNotContain(created, line => line.Contains("snippet") || line.Contains("ExtraStore"));
     }
 
