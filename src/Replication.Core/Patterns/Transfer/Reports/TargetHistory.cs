@@ -192,8 +192,9 @@ internal sealed class TargetHistory(IKeyValueStore store, StagedReport report, R
                     {
                         // After a gap in the history, a rewrite can hide someone's write.
                         bool existed = change.IsDelete || item.CreateRevision < item.ModRevision;
-                        bool isRewrite = existed && !change.IsDelete && !_hasGap && (
-                            ReportKeys.IsRewrite(item.Value.Span) || ImportedMessages.IsRetry(item.Key.Span, item.Value));
+                        bool isRewrite = existed && !change.IsDelete && !_hasGap
+                            && (ReportKeys.IsRewrite(item.Value.Span)
+                                || ImportedMessages.IsRetry(item.Key.Span, item.Value));
                         key.Observe(TargetChange.Of(change, size) with { IsRewrite = isRewrite }, existed);
                     }
                 }
