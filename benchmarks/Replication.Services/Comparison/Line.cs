@@ -10,6 +10,7 @@ internal enum Work
     Lock,
     ConsumeBacklog,
     ConsumeLive,
+    Queue,
 }
 
 /// <summary>A row of the comparison.</summary>
@@ -39,6 +40,15 @@ internal sealed record Line(string Name, string Label, Work Work, int Callers, d
         new("lock", "Take and release one lock", Work.Lock, 16, 0.9),
         new("consumer-backlog", "On a backlog", Work.ConsumeBacklog, 64, 1),
         new("consumer-live", "Beside the writers", Work.ConsumeLive, 64, 0.95),
+        new("queue", "Enqueue and handle, in four processes", Work.Queue, 64, 2) { Processes = 4 },
+        new("queue-batches", "The same, if PostgreSQL's handlers take 16 rows at once", Work.Queue, 64, 0)
+        {
+            Processes = 4, RowsPerFetch = 16,
+        },
+        new("queue-delayed", "Enqueue and handle, beside 1,000,000 delayed messages", Work.Queue, 64, 0)
+        {
+            Processes = 4, Delayed = 1_000_000,
+        },
         new("far-transaction", "Transaction that reads five items, 60 ms between nodes", Work.Transaction, 1, 0)
         {
             Accounts = 10_000, Reads = 5, IsFar = true,
@@ -52,6 +62,12 @@ internal sealed record Line(string Name, string Label, Work Work, int Callers, d
     public int Reads { get; init; } = 2;
 
     public int Processes { get; init; } = 1;
+
+    /// <summary>Gets how many messages wait for a later day. A queue has as many handlers as callers.</summary>
+    public int Delayed { get; init; }
+
+    /// <summary>Gets how many of PostgreSQL's handlers share a transaction, and so their failures.</summary>
+    public int RowsPerFetch { get; init; } = 1;
 
     /// <summary>Gets whether the servers are <see cref="RoundTripMilliseconds"/> apart.</summary>
     public bool IsFar { get; init; }

@@ -15,17 +15,23 @@ internal sealed class PostgreSqlShop(Line line, string connectionString) : Shop(
     public override async Task CreateAsync()
     {
         await ExecuteAsync("""
-            DROP TABLE IF EXISTS accounts, orders, events, fence;
+            DROP TABLE IF EXISTS accounts, orders, events, fence, queue;
             CREATE TABLE accounts (id text COLLATE "C" PRIMARY KEY, body jsonb NOT NULL) WITH (fillfactor = 70);
             CREATE TABLE orders (id text COLLATE "C" PRIMARY KEY, body jsonb NOT NULL);
             CREATE INDEX by_customer ON orders ((body->>'customer'), id);
             CREATE UNIQUE INDEX by_coupon ON orders ((body->>'coupon'));
             CREATE TABLE events (position bigint GENERATED ALWAYS AS IDENTITY PRIMARY KEY, body jsonb NOT NULL);
+            CREATE TABLE queue (due timestamptz NOT NULL DEFAULT now(), body jsonb NOT NULL)
+                WITH (autovacuum_vacuum_scale_factor = 0, autovacuum_vacuum_threshold = 10000, vacuum_truncate = off);
+            CREATE INDEX by_due ON queue (due);
             CREATE TABLE fence AS SELECT 0::bigint AS token
             """);
         await CopyAsync("accounts", Line.Accounts, number => ($"{number}", Account.Opening));
         await CopyAsync("orders", Line.Orders, number => (Order.NewId(), Order.Numbered(number)));
-        await ExecuteAsync("VACUUM ANALYZE accounts, orders, fence");
+        await ExecuteAsync(
+            $"INSERT INTO queue SELECT now() + interval '1 day', $1 FROM generate_series(1, {Line.Delayed})",
+            Json(Order.Numbered(0)));
+        await ExecuteAsync("VACUUM ANALYZE accounts, orders, fence, queue");
         await ExecuteAsync("CHECKPOINT");
         Run.Check(await ScalarAsync<string>("SHOW fsync") == "on", "PostgreSQL does not flush.");
         if (Line.Work == Work.IndexPage)
@@ -59,6 +65,34 @@ internal sealed class PostgreSqlShop(Line line, string connectionString) : Shop(
     // The write gives the holder a replicated fencing token, as a lock of the store does.
     protected override async Task<bool> LockAsync() => 1 == await ExecuteAsync(
         "WITH held AS (SELECT pg_advisory_xact_lock(1)) UPDATE fence SET token = token + 1 FROM held");
+
+    protected override async Task<bool> EnqueueAsync(Order order) =>
+        1 == await ExecuteAsync("INSERT INTO queue (body) VALUES ($1)", Json(order));
+
+    // One statement takes and deletes the rows, and the commit follows the handlers: two round trips and one flush.
+    protected override Task HandleAsync(Action<Order> handler, CancellationToken stop) => Task.WhenAll(
+        Enumerable.Range(0, Line.Callers / Line.Processes / Line.RowsPerFetch).Select(async _ =>
+        {
+            await using NpgsqlConnection connection = await _source.OpenConnectionAsync(CancellationToken.None);
+
+            // The statistics of a queue are always out of date, and often say that it is empty.
+            await using NpgsqlCommand plan = new("SET enable_seqscan = off; SET enable_bitmapscan = off", connection);
+            await plan.ExecuteNonQueryAsync(CancellationToken.None);
+            await using NpgsqlCommand take = new(
+                "DELETE FROM queue WHERE ctid = ANY (ARRAY (SELECT ctid FROM queue WHERE due <= now() ORDER BY due "
+                + $"LIMIT {Line.RowsPerFetch} FOR UPDATE SKIP LOCKED)) RETURNING body", connection);
+            while (!stop.IsCancellationRequested)
+            {
+                await using NpgsqlTransaction held = await connection.BeginTransactionAsync(CancellationToken.None);
+                List<Order> messages = await ListAsync<Order>(take);
+                messages.ForEach(handler);
+                await held.CommitAsync(CancellationToken.None);
+                await Task.Delay(messages is [] ? 20 : 0, CancellationToken.None);
+            }
+        }));
+
+    protected override Task<bool> HasMessagesAsync() =>
+        ScalarAsync<bool>("SELECT coalesce(min(due) <= now(), false) FROM queue");
 
     protected override Task<long> CountOrdersAsync() => ScalarAsync<long>("SELECT count(*) FROM orders");
 

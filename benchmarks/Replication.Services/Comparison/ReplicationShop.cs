@@ -9,6 +9,7 @@ internal sealed class ReplicationShop : Shop
     private readonly ReplicationClient _client;
     private readonly JsonCollection<Account> _accounts;
     private readonly JsonCollection<Order> _orders;
+    private readonly JsonQueue<Order> _queue;
     private readonly CancellationTokenSource _stop = new();
     private Task _relay = Task.CompletedTask;
     private FencingToken _lastToken;
@@ -22,6 +23,7 @@ internal sealed class ReplicationShop : Shop
         Store = _client.KeyValueStore("kv");
         Events = _client.ReplicatedLog(line.Name);
         _accounts = new(Store, $"{line.Name}/accounts/");
+        _queue = new(Store, line.Name);
         _orders = new JsonCollection<Order>(Store, $"{line.Name}/orders/") { Outbox = Events }
             .WithIndex("customer", order => order.Customer).WithUniqueIndex("coupon", order => order.Coupon);
     }
@@ -39,6 +41,15 @@ internal sealed class ReplicationShop : Shop
 
         await LoadAsync(Line.Accounts, number => ($"accounts/{number}", Account.Opening));
         await LoadAsync(Line.Orders, number => ($"orders/{Order.NewId()}", Order.Numbered(number)));
+        await Parallel.ForEachAsync(
+            Enumerable.Range(0, Line.Delayed).Chunk(500), new ParallelOptions { MaxDegreeOfParallelism = 4 },
+            async (numbers, token) => await Store.TransactAsync(
+                tx =>
+                {
+                    Array.ForEach(numbers, n => tx.Enqueue(_queue, Order.Numbered(n), delay: TimeSpan.FromDays(1)));
+                    return Task.FromResult(tx.Commit());
+                },
+                token));
         if (Line.HasEvents)
         {
             _relay = _orders.RunOutboxRelayAsync(cancellationToken: _stop.Token);
@@ -90,6 +101,28 @@ internal sealed class ReplicationShop : Shop
         Run.Check(held.FencingToken > _lastToken, "A fencing token did not increase.");
         _lastToken = held.FencingToken;
         return true;
+    }
+
+    protected override Task<bool> EnqueueAsync(Order order) => _queue.EnqueueAsync(order);
+
+    protected override Task HandleAsync(Action<Order> handler, CancellationToken stop) => _queue.ConsumeAsync(
+        (message, _) =>
+        {
+            handler(message.Value);
+            return default;
+        },
+        new() { MaxConcurrency = Line.Callers / Line.Processes }, stop);
+
+    // This reads the stored format, because counting would cover the delayed messages.
+    protected override async Task<bool> HasMessagesAsync()
+    {
+        string keys = $"_queues/{Line.Name}/v1";
+        long soon = DateTimeOffset.UtcNow.AddHours(1).ToUnixTimeMilliseconds();
+        return await HasAsync(new($"{keys}/wait/", $"{keys}/wait/{soon:D14}"))
+            || await HasAsync(KeyRange.Prefix($"{keys}/claim/"));
+
+        async Task<bool> HasAsync(KeyRange range) =>
+            (await Store.ReadRangeAsync(new(range) { Limit = 1, KeysOnly = true })).Count > 0;
     }
 
     protected override Task<long> CountOrdersAsync() => _orders.CountAsync();

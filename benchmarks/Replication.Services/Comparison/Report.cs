@@ -8,13 +8,15 @@ internal sealed class Report
 {
     private const double FarTargetMilliseconds = 75;
 
-    private readonly List<string> _calls = [], _consumers = [], _targets = [];
+    private readonly List<string> _calls = [], _consumers = [], _queues = [], _targets = [];
+    private (double Rate, double MiB)? _emptyQueue;
 
     public string Tables => Join(
         ("Work | Callers | Replication/s | PostgreSQL/s | Ratio | Range | Replication, ms | PostgreSQL, ms | Failures",
             _calls),
         ("One consumer with an inbox | Events/s | Adds/s of 64 writers | Ratio | Range | Done after the writers, ms "
-            + "| Events left | Failures", _consumers));
+            + "| Events left | Failures", _consumers),
+        ("Delayed messages | Messages/s | Live heap of a process with handlers, MiB", _queues));
 
     public string Targets => Join(("Line | Figure | Target | Result", _targets));
 
@@ -26,7 +28,11 @@ internal sealed class Report
         _calls.Add($"{line.Label} | {line.Callers} | {Rate(ours)} | {Rate(theirs)} | {Ratio(ratios)} "
             + $"| {Latency(ours)} | {Latency(theirs)} | {ours.Concat(theirs).Sum(pass => pass.Failed)}");
         AddRatioTarget(line, ratios);
-        if (line.IsFar)
+        if (line is { Work: Work.Queue, RowsPerFetch: 1 })
+        {
+            AddQueue(line, ours);
+        }
+        else if (line.IsFar)
         {
             AddTimeTarget($"{line.Name}, median", Quantile(ours, 0.5), FarTargetMilliseconds);
         }
@@ -66,6 +72,24 @@ internal sealed class Report
         Run.Quantile(passes.SelectMany(pass => pass.Milliseconds), share);
 
     private static string Verdict(bool isMet) => isMet ? "met" : "MISSED";
+
+    // A process keeps the first 2,048 messages' keys however many wait, which takes less than 1 MiB.
+    private void AddQueue(Line line, IReadOnlyList<Pass> passes)
+    {
+        double rate = Run.Median(passes.Select(pass => pass.Rate));
+        double heap = Run.Median(passes.Select(pass => pass.HeapBytes / 1048576.0));
+        _queues.Add($"{line.Delayed:N0} | {rate:N0} | {heap:N1}");
+        if (line.Delayed == 0)
+        {
+            _emptyQueue = (rate, heap);
+        }
+        else if (_emptyQueue is { } empty)
+        {
+            (double share, double more) = (rate / empty.Rate, heap - empty.MiB);
+            _targets.Add($"{line.Name}, share of the rate | {share:N2} | 0.8 | {Verdict(share >= 0.8)}");
+            _targets.Add($"{line.Name}, more memory | {more:N1} MiB | below 1 MiB | {Verdict(more < 1)}");
+        }
+    }
 
     private void AddRatioTarget(Line line, double[] ratios)
     {

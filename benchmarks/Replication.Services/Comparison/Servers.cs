@@ -37,6 +37,8 @@ internal sealed class Servers(Run run, bool isFar)
             "min_wal_size = 1GB",
             "checkpoint_timeout = 30min",
             "random_page_cost = 1.1",
+            "max_connections = 200",
+            "autovacuum_naptime = 1s",
             "jit = off");
         await Task.WhenAll(Create().FollowAsync(PeerPort(primary.Port)), Create().FollowAsync(PeerPort(primary.Port)));
         await using NpgsqlConnection connection = new($"{primary.ConnectionString};Pooling=false");

@@ -44,13 +44,21 @@ internal abstract class Shop(Line line) : ICallers
     public virtual Task FinishAsync() => Task.CompletedTask;
 
     /// <summary>Runs this process's share of the callers, each in a closed loop.</summary>
+    /// <remarks>The time includes the handling of their messages.</remarks>
     public async Task<Pass> RunAsync(TimeSpan duration)
     {
+        await using Handlers? handlers = line.Work == Work.Queue ? new(HandleAsync) : null;
         Stopwatch clock = Stopwatch.StartNew();
         Pass pass = Pass.Merge(await Task.WhenAll(
             Enumerable.Range(0, line.Callers / line.Processes).Select(_ => Task.Run(RepeatAsync))));
         await FinishAsync();
-        return pass with { Seconds = clock.Elapsed.TotalSeconds };
+        await (handlers?.DrainAsync(HasMessagesAsync) ?? Task.CompletedTask);
+        return pass with
+        {
+            Seconds = clock.Elapsed.TotalSeconds,
+            Handled = handlers?.Handled ?? 0,
+            HeapBytes = handlers is null ? 0 : GC.GetTotalMemory(forceFullCollection: true),
+        };
 
         async Task<Pass> RepeatAsync()
         {
@@ -86,6 +94,10 @@ internal abstract class Shop(Line line) : ICallers
             CheckWrites("orders", await CountOrdersAsync(), 1);
             CheckWrites("events", await CountEventsAsync(), 1);
         }
+        else if (line.Work == Work.Queue)
+        {
+            CheckWrites("handled messages", all.Handled, 1);
+        }
         else if (line.Work is Work.Transaction or Work.Update)
         {
             IReadOnlyList<Account> accounts = await ListAccountsAsync();
@@ -118,6 +130,14 @@ internal abstract class Shop(Line line) : ICallers
 
     protected abstract Task<bool> LockAsync();
 
+    protected abstract Task<bool> EnqueueAsync(Order order);
+
+    /// <summary>Runs this process's share of the handlers, until it is stopped.</summary>
+    protected abstract Task HandleAsync(Action<Order> handler, CancellationToken stop);
+
+    /// <summary>Tells whether any message is due or running.</summary>
+    protected abstract Task<bool> HasMessagesAsync();
+
     protected abstract Task<long> CountOrdersAsync();
 
     protected abstract Task<long> CountEventsAsync();
@@ -148,6 +168,8 @@ internal abstract class Shop(Line line) : ICallers
                 return await UpdateAsync(RandomId(line.Accounts));
             case Work.Lock:
                 return await LockAsync();
+            case Work.Queue:
+                return await EnqueueAsync(Order.Numbered(Interlocked.Increment(ref _lastOrder)));
             default:
                 return await AddAsync(Order.NewId(), Order.Numbered(Interlocked.Increment(ref _lastOrder)));
         }
