@@ -127,6 +127,7 @@ internal sealed class DisastersRun(TestOptions options, string directory, Action
         Valid("orders", run.Ledger.Describe()),
         Valid("data", $"Orders, seats, events, receipts and indexes agreed after each of {StepCount} steps."),
         new(ImportCheck.Name, run.Imports.Verdict),
+        new(QueueCheck.Name, run.Queue.Verdict),
         new(DeletionCheck.Name, run.Deletions.Verdict),
         Valid("one primary", $"The regions took turns, with {run.Handovers.Seen} handovers."),
         Valid("service", "The job ran, and every instance accepted the cookies."),

@@ -73,6 +73,7 @@ internal sealed record LostWrites(string Folder, HashSet<string> Facts, Dictiona
         await run.Customers.AwaitOrdersAsync(run.Primary);
         ShopState state = await DataCheck.RunAsync(run);
         run.Imports.Check(lost, Orders, undecided, state);
+        run.Queue.NoteImported(lost.Where(state.Facts.Contains));
         run.Ledger.NoteImported(state.Facts);
     }
 

@@ -40,6 +40,8 @@ internal sealed class ShopDeployment
 
     public ImportCheck Imports { get; } = new();
 
+    public QueueCheck Queue { get; } = new();
+
     public IReadOnlyList<DataRegion> Regions => [East, West];
 
     /// <summary>Gets the primary, as far as the operator knows.</summary>

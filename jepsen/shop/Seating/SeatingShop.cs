@@ -7,7 +7,7 @@ using Replication.Federation;
 
 namespace ShopService.Seating;
 
-/// <summary>The whole service. It adds transactions, indexes, a consumer with an inbox, and federated reads.</summary>
+/// <summary>The whole service. It adds transactions, indexes, an inbox, a queue, and federated reads.</summary>
 internal sealed class SeatingShop<TOrder>(ShopSettings settings) : Shop<TOrder>(settings)
     where TOrder : Order
 {
@@ -25,6 +25,8 @@ internal sealed class SeatingShop<TOrder>(ShopSettings settings) : Shop<TOrder>(
         node.AddPartitionedStore(Receipts.Store, partitions: 2);
         services.AddJsonCollection<int>(Receipts.Store, "receipts/");
         services.AddInboxConsumer<Receipts>(Log, "receipts", Receipts.Store, tagOf: Receipts.OrderOf);
+        services.AddJsonCollection<double>(Store, "reminders/");
+        services.AddJsonQueue<Reminder>(Store, "reminders").AddHandler<Reminders>();
         Catalog.Register(builder, Store);
     }
 
@@ -55,6 +57,7 @@ internal sealed class SeatingShop<TOrder>(ShopSettings settings) : Shop<TOrder>(
 
             tx.Upsert(seats, $"{order.Seat}", id);
             tx.Add(orders, id, order, Event("placed", id));
+            Reminders.Enqueue(tx, services.GetRequiredService<JsonQueue<Reminder>>(), id);
             return tx.Commit();
         });
         return result.Succeeded ? Results.Ok(order) : Results.Conflict($"{result.Status}");

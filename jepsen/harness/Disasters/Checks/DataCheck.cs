@@ -24,6 +24,7 @@ internal static class DataCheck
 
         string[] events = await AwaitEventsAsync(run, facts);
         Dictionary<string, int> receipts = await AwaitReceiptsAsync(run, before.Keys);
+        await AwaitMessagesAsync(run, before.Keys);
         List<(Lookup Lookup, string[] Ids)> results = [];
         foreach ((int index, Lookup lookup) in LookupsOf(site.Release).Index())
         {
@@ -81,6 +82,13 @@ internal static class DataCheck
             string[] missing = [.. orders.Except(counts.Keys)];
             return (missing is [] ? counts : null, Describe("orders have no receipt", missing));
         });
+
+    private static Task AwaitMessagesAsync(ShopDeployment run, IEnumerable<string> orders) =>
+        Eventually.HoldsAsync(QueueCheck.Name, async () =>
+            run.Queue.Check(await ShopData.ScanAsync(run.Shell, run.Primary.Site, ShopPrograms.Store), orders)
+                is [_, ..] missing
+                ? Describe("orders have a message that never had its effect", missing)
+                : null);
 
     private static Lookup[] LookupsOf(Release release) =>
     [
