@@ -52,7 +52,7 @@ internal enum ExitCode
     /// <summary>The revision or timestamp is no longer retained.</summary>
     Compacted = 15,
 
-    /// <summary>The doctor has findings, or a standby differs from its primary.</summary>
+    /// <summary>The doctor has findings, a standby differs from its primary, or a purge left copies.</summary>
     ProblemsFound = 16,
 
     /// <summary>The doctor or a comparison found nothing, but could not make every check.</summary>

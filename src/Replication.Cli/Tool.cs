@@ -51,7 +51,7 @@ internal static class Tool
             BackupCommands.Create(), PolicyCommands.Create(), AuditCommand.Create(), DoctorCommand.Create(),
             ConfirmClockCommand.Create(), KeyFileCommands.Create(), EtcdPasswordCommand.Create(),
             RecoverCommand.Create(), OverrideStopCommand.Create(), IndexCommands.Create(), UndoCommand.Create(),
-            QueueCommands.Create(),
+            QueueCommands.Create(), PurgeCommand.Create(),
         ];
         int code = await RunAsync(commands, args.Length == 0 ? ["--help"] : args);
         return args.Length == 0 ? (int)ExitCode.BadSetting : code;

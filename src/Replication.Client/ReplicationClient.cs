@@ -2,6 +2,7 @@ using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
 using Replication.Backup;
 using Replication.Backup.Creating;
+using Replication.Cluster.Purging;
 using Replication.Geo;
 using Replication.Grpc;
 using Replication.Grpc.Founding;
@@ -223,6 +224,22 @@ public sealed class ReplicationClient : IDisposable
     public Task<bool> DeleteStoreAsync(
         string name, GroupId id = default, CancellationToken cancellationToken = default) =>
         _catalog.DeleteAsync(name, id, cancellationToken);
+
+    /// <summary>Erases from the files of every node, and of the standby cluster, whatever was deleted, overwritten or
+    /// trimmed in some stores or logs before the call. It discards their history. Safe to repeat.</summary>
+    /// <param name="names">1 to 64 stores or logs, which may have been deleted.</param>
+    /// <param name="options">The settings; by default it ends no hold and no chain of backups.</param>
+    /// <param name="progress">Receives what is left, up to ten times a second.</param>
+    /// <param name="cancellationToken">Stops the wait. Nodes finish what they have begun.</param>
+    /// <returns>Where the data may still be. Check <see cref="PurgeResult.IsComplete"/>.</returns>
+    /// <exception cref="GroupNotFoundException">The cluster has never had one of the names.</exception>
+    /// <exception cref="CatalogException">A name is that of a state machine, or the cluster has not finished its
+    /// upgrade to release 0.6.</exception>
+    /// <exception cref="QuorumUnavailableException">No majority responded, and nothing was changed.</exception>
+    public Task<PurgeResult> PurgeAsync(
+        IReadOnlyCollection<string> names, PurgeOptions? options = null, IProgress<PurgeResult>? progress = null,
+        CancellationToken cancellationToken = default) =>
+        new PurgeRun(_catalog.PurgeAsync, _time).RunAsync(names, options, progress, cancellationToken);
 
     /// <summary>Gets the members of a group from its leader, or from another node if no leader is known.</summary>
     /// <param name="group">Its name.</param>

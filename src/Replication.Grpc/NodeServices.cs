@@ -97,7 +97,10 @@ internal sealed class NodeServices : IAsyncDisposable
             .Add(new LinkService(_keyValue.Calls, AuthorizeChange))
             .Add(new LinkAdminService(new LinkService(_keyValue.Calls, AuthorizeChange)))
             .Add(new StandbyAdminService(new LinkService(_keyValue.Calls, AuthorizeChange)))
-            .Add(new CatalogService(() => _host?.Catalog, Errors, AuthorizeChange, Membership.Placement))
+            .Add(new CatalogService(() => _host?.Catalog, Errors, AuthorizeChange, Membership.Placement)
+            {
+                Purges = () => _host?.StandbyHost?.Purges,
+            })
             .Add(new ImportService(_keyValue.Calls, _identity.ClusterId, needsOperator))
             .Add(new EnrollmentService(_identity, directory, waiting, AuthorizeChange))
             .Add(new StateMachineService(_keyValue.Calls, _logger))

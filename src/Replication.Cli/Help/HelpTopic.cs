@@ -10,7 +10,7 @@ internal sealed record HelpTopic(string Title, string[] Common, string[] Rare)
     [
         new("Start a cluster", ["dev", "run", "bootstrap"], ["init"]),
         new("Read and write", ["put", "get", "delete", "scan", "watch", "txn", "log"],
-            ["increment", "ttl", "expire", "outcome", "compact", "index", "queue"]),
+            ["increment", "ttl", "expire", "outcome", "compact", "purge", "index", "queue"]),
         new("Coordinate", ["lock"], ["elect", "lease"]),
         new("Check and change a cluster", ["status", "doctor", "node", "store"],
             ["members", "rebalance", "transfer-leader", "confirm-clock"]),

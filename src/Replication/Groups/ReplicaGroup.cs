@@ -85,7 +85,7 @@ internal sealed class ReplicaGroup : IDisposable
             ? new(this, _context, placed, _outlet, origin.IsAccepted)
             : null;
         _cleanup = new CleanupProposals(this, turn);
-        _compactor = new LogCompactor(_context, _log, IsWitness);
+        _compactor = new LogCompactor(_context, _log, IsWitness, origin.Engine?.Store);
 
         PendingProposals pending = new();
         LogWriter = new GroupLogWriter(_context, _log, origin.Engine?.Payloads);

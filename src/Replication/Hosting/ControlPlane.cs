@@ -1,5 +1,6 @@
 using Replication.Cluster.Nodes.Shell;
 using Replication.Cluster.Placement.Shell;
+using Replication.Cluster.Purging.Shell;
 using Replication.Cluster.Record.Shell;
 using Replication.Cluster.Recovery.Shell;
 using Replication.Cluster.Standby.Shell;
@@ -40,6 +41,7 @@ internal sealed class ControlPlane : IAsyncDisposable
         HostStandbyNode standby =
             new(host, runtime, Placement, client, Calls, new HostKeptCatalog(host, replica, client, Calls));
         Standby = new HostStandby(standby, host.Definition);
+        Purge = new HostPurge(host, runtime, Placement, standby, Standby.Agent);
         Calls.PrepareDeletion = Standby.Agent.Inspector.PrepareDeletionAsync;
         Agent.StandbyReceived = (from, packet) => standby.Received(from, packet, Standby.Agent, _stop.Token);
         Agent.Changed = () =>
@@ -70,6 +72,8 @@ internal sealed class ControlPlane : IAsyncDisposable
     public RecoveryCalls Recovery { get; }
 
     public HostStandby Standby { get; }
+
+    public HostPurge Purge { get; }
 
     public void Start()
     {

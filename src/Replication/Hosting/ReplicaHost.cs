@@ -3,6 +3,8 @@ using Replication.Backup.Creating;
 using Replication.Backup.Shell;
 using Replication.Cluster.Nodes.Shell;
 using Replication.Cluster.Placement.Shell;
+using Replication.Cluster.Purging;
+using Replication.Cluster.Purging.Shell;
 using Replication.Cluster.Record;
 using Replication.Cluster.Record.Shell;
 using Replication.Cluster.Recovery.Shell;
@@ -280,6 +282,25 @@ public sealed class ReplicaHost : IAsyncDisposable
     public Task<bool> DeleteStoreAsync(
         string name, GroupId id = default, CancellationToken cancellationToken = default) =>
         Catalog.DeleteAsync(name, id, cancellationToken);
+
+    /// <summary>Erases from the files of every node, and of the standby cluster, whatever was deleted, overwritten or
+    /// trimmed in some stores or logs before the call. It discards their history. Safe to repeat.</summary>
+    /// <param name="names">1 to 64 stores or logs, which may have been deleted.</param>
+    /// <param name="options">The settings; by default it ends no hold and no chain of backups.</param>
+    /// <param name="progress">Receives what is left, up to ten times a second.</param>
+    /// <param name="cancellationToken">Stops the wait. Nodes finish what they have begun.</param>
+    /// <returns>Where the data may still be. Check <see cref="PurgeResult.IsComplete"/>.</returns>
+    /// <exception cref="GroupNotFoundException">The cluster has never had one of the names.</exception>
+    /// <exception cref="CatalogException">A name is that of a state machine, or the cluster has not finished its
+    /// upgrade to release 0.6.</exception>
+    /// <exception cref="QuorumUnavailableException">No majority responded, and nothing was changed.</exception>
+    public Task<PurgeResult> PurgeAsync(
+        IReadOnlyCollection<string> names, PurgeOptions? options = null, IProgress<PurgeResult>? progress = null,
+        CancellationToken cancellationToken = default) =>
+        new PurgeRun(Purges.RunRoundAsync, _definition.TimeProvider)
+            .RunAsync(names, options, progress, cancellationToken);
+
+    internal HostPurge Purges => _control.Purge;
 
     /// <summary>Gets the calls that add, drain and remove nodes, and balance the placed replicas.</summary>
     public ClusterAdmin Cluster => field ??= new(ClusterCalls, Enrollment, _definition.TimeProvider);

@@ -29,6 +29,7 @@ internal sealed class RunningHost : IAsyncDisposable
         StandbyAgent standby = Control.Standby.Agent;
         BackupSource = new HostBackupSource(
             groups, runtime.Dormant, definition.Directory, Control.Calls, placement, () => standby.FollowedAt);
+        Control.Purge.Schedule = () => Backups?.Status;
         Router = new(definition, groups, runtime.Dormant, placement, BackupSource, () => IsStopping);
     }
 

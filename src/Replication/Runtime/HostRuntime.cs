@@ -3,6 +3,7 @@ using System.Security.Cryptography;
 using Replication.Diagnostics;
 using Replication.Groups;
 using Replication.Groups.Moving;
+using Replication.Groups.Persistence;
 using Replication.Groups.Repair;
 using Replication.Groups.Resources;
 using Replication.Groups.Scheduling;
@@ -86,6 +87,7 @@ internal sealed class HostRuntime : IAsyncDisposable
             _backgroundInbox = new LoopInbox(_clock);
             _backgroundLoop = new StepLoop("replication background", _backgroundInbox, RunBackground, Failed);
             _executors = CreateExecutors();
+            LogPurge = PurgeMarks.CreateLogPurge(parts, _log, _executors, _places);
             _opener = new(parts, (seed, bootId), _clock, _workers, _links, _executors, _log, FindPlace, Refusal);
             Router = new PeerMessageRouter(parts, _places, _executors, WallClock, _logger);
             Router.IsDormant = Dormant.Contains;
@@ -130,6 +132,8 @@ internal sealed class HostRuntime : IAsyncDisposable
     public TimeSpan Uptime => _clock.Now - _startedAt;
 
     public DormantGroups Dormant { get; }
+
+    public LogPurge LogPurge { get; }
 
     public HostScrub? Scrub { get; private set; }
 
@@ -455,6 +459,11 @@ internal sealed class HostRuntime : IAsyncDisposable
         BackgroundWorker.Run(items);
         _threadPool.Check();
         WallClock.Run(maySave: Fault is null && _disk.AvailableBytes >= ClockFileSpaceBytes);
+        if (Refusal() is null)
+        {
+            LogPurge.Run(_clock.Now);
+        }
+
         return _clock.Now + ThreadPoolWatch.CheckInterval;
     }
 

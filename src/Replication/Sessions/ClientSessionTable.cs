@@ -139,6 +139,18 @@ internal sealed class ClientSessionTable
         LargeBytes += result.Large?.Length ?? 0;
     }
 
+    /// <summary>Erases the results above a size. Their commands still count as executed.</summary>
+    public void EraseResults(int maxBytes)
+    {
+        (Bytes, LargeBytes) = (0, 0);
+        foreach (OpenSession session in InOrder())
+        {
+            session.EraseResults(maxBytes);
+            Bytes += session.Bytes;
+            LargeBytes += session.LargeBytes;
+        }
+    }
+
     /// <summary>Takes up a session from a checkpoint.</summary>
     public void Restore(OpenSession session) => Add(session);
 

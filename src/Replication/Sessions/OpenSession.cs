@@ -96,6 +96,21 @@ internal sealed class OpenSession
         Floor = floor;
     }
 
+    /// <summary>Erases the results above a size.</summary>
+    public void EraseResults(int maxBytes)
+    {
+        foreach (ref StoredResult place in _ring.AsSpan())
+        {
+            if (place.Large is not null || place.Result.Length > maxBytes)
+            {
+                StoredResult erased = new(place.Sequence, place.CommandHash, LogId.Zero, default, default);
+                Bytes -= place.ChargedBytes - erased.ChargedBytes;
+                LargeBytes -= place.Large?.Length ?? 0;
+                place = erased;
+            }
+        }
+    }
+
     /// <summary>Gets the stored results in order of sequence.</summary>
     public IEnumerable<StoredResult> Results()
     {

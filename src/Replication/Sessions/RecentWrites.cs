@@ -112,6 +112,25 @@ internal sealed class RecentWrites(SessionLimits limits)
         }
     }
 
+    /// <summary>Erases the results that can hold stored values. Their writes still count as executed.</summary>
+    public void EraseResults()
+    {
+        byte[] buffer = new byte[_buffer.Length];
+        int end = 0;
+        for (ReadOnlySpan<byte> rest = Records; !rest.IsEmpty;)
+        {
+            WriteRecord record = WriteRecord.FirstOf(rest);
+            (KeptResult kind, int keptBytes) =
+                record.Kind == KeptResult.Hashed ? (KeptResult.Large, sizeof(long)) : (record.Kind, record.Kept.Length);
+            Span<byte> copy = buffer.AsSpan(end, WriteRecord.OverheadBytes + record.Runs.Length + keptBytes);
+            record.Kept[..keptBytes].CopyTo(WriteRecord.Write(copy, kind, record.Id, record.Timestamp, record.Runs));
+            end += copy.Length;
+            rest = rest[record.Length..];
+        }
+
+        (_buffer, _start, _end) = (buffer, 0, end);
+    }
+
     /// <summary>Searches the entries after a position for any of some writes.</summary>
     public bool TryFind(StampRun run, long position, out WriteRecord record)
     {

@@ -35,6 +35,9 @@ internal readonly record struct StoredResult(
     /// <summary>Gets what stands in for an empty <see cref="Result"/>, if anything.</summary>
     public LargeResult? Large { get; init; }
 
+    /// <summary>Gets whether a purge has left only the fact that the command was executed.</summary>
+    public bool IsErased => Id == LogId.Zero;
+
     public long ChargedBytes => (Large?.Length ?? Result.Length) + SessionLimits.ResultOverheadBytes;
 
     /// <summary>Gets the result. It may wait for the disk.</summary>

@@ -146,6 +146,11 @@ public interface ICheckpointedStateMachine : IDisposable
     /// <summary>Tells whether a chained command may follow the command that had a result.</summary>
     internal bool IsSuccess(ReadOnlySpan<byte> result) => false;
 
+    /// <summary>Gives a machine whose results can hold stored values what it calls while it applies a purge.</summary>
+    internal void OnPurge(Action eraseResults)
+    {
+    }
+
     /// <summary>Learns that a chained command was executed. It changes no replicated state.</summary>
     internal void OnChained(RequestId request)
     {

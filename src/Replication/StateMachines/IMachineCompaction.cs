@@ -13,6 +13,12 @@ internal interface IMachineCompaction
     /// <summary>Gets whether writes arrive faster than they are compacted.</summary>
     bool IsBehind { get; }
 
+    /// <summary>Gets whether a purge waits for steps, and nothing is known to prevent them.</summary>
+    bool CanPurge { get; }
+
+    /// <summary>Gets whether the last step belonged to a purge.</summary>
+    bool HasPurged { get; }
+
     /// <summary>Gets the size of all writes applied since the start or the last installation.</summary>
     long AppliedBytes { get; }
 
@@ -24,7 +30,7 @@ internal interface IMachineCompaction
 
     /// <summary>Does a bounded amount of disk work, and leaves the given space free for checkpoints.</summary>
     /// <remarks>A group that is busy with writes leaves a few files' worth of garbage to a later step.</remarks>
-    void Step(long promisedBytes, bool isBusy);
+    void Step(long promisedBytes, bool isBusy, bool mayPurge = false);
 
     /// <summary>Continues on the newest files, so that the next step can delete those that they replace.</summary>
     void Refresh();

@@ -50,6 +50,7 @@ internal sealed class SessionedStateMachine : ICheckpointedStateMachine
         _checkpointRecentBytes = recent.Bytes;
         _publishedIndex = _appliedIndex = machine.CheckpointId.Index.Value;
         _grant = ReadGrant(stored);
+        machine.OnPurge(EraseResults);
     }
 
     /// <inheritdoc/>
@@ -249,6 +250,12 @@ internal sealed class SessionedStateMachine : ICheckpointedStateMachine
         return null;
     }
 
+    private void EraseResults()
+    {
+        _sessions.EraseResults(WriteDeduplicator.MaxShortBytes);
+        Deduplicator.Table.EraseResults();
+    }
+
     private Action InTurn(Action work) => Turn is { } turn ? () => turn.Run(work) : work;
 
     private bool RepeatsResultOnDisk(ReadOnlyMemory<byte> command) => _sessions.LargeBytes > 0
@@ -372,6 +379,9 @@ internal sealed class SessionedStateMachine : ICheckpointedStateMachine
                 // Comes before a replay: sessions outlast a failback, which may have discarded the stored write.
                 CommandResult.Write(CommandResultCode.Applied, result);
                 result.Write(_result.WrittenSpan);
+                break;
+            case SessionVerdict.Replay when stored.IsErased:
+                CommandResult.Write(CommandResultCode.ResultWithheld, result);
                 break;
             case SessionVerdict.Replay:
                 CommandResult.WriteReplayed(stored.Id, stored.Timestamp, result);

@@ -10,7 +10,7 @@ internal sealed class WriteDeduplicator(ICheckpointedStateMachine machine, Recen
 {
     // Both are part of the format. A longer result can hold stored values, which access rules filter by the request,
     // so it is repeated only for the same command.
-    private const int MaxShortBytes = 22;
+    public const int MaxShortBytes = 22;
     public const int MaxKeptBytes = 512;
 
     // The cache outlives the group, and must not keep it in memory.
@@ -67,6 +67,12 @@ internal sealed class WriteDeduplicator(ICheckpointedStateMachine machine, Recen
     public void Record(
         in ApplyContext context, StampHeader stamps, ReadOnlySpan<byte> payload, ReadOnlySpan<byte> result)
     {
+        // A session's retry whose result was purged has executed nothing, and the session also stops later ones.
+        if (result is [(byte)CommandResultCode.ResultWithheld])
+        {
+            return;
+        }
+
         if (stamps.IsResent)
         {
             Table.NoteResent(stamps.First.Writer, stamps.First.Sequence, context.Id.Index.Value);

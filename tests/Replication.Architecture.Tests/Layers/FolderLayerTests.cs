@@ -18,7 +18,7 @@ public sealed class FolderLayerTests
         "Settings",
         "Groups",
         "Revisions Indexing Cluster/Levels/Gates",
-        "Api Geo Cluster/Placement+Cluster/Nodes",
+        "Api Geo Cluster/Placement+Cluster/Nodes Cluster/Purging",
         "Kv Log Cluster/Record Cluster/Standby",
         "Invoking Backup Cluster/Recovery",
         "Patterns Salvage",
@@ -27,6 +27,7 @@ public sealed class FolderLayerTests
         "Invoking/Routing",
         "Backup/Shell",
         "Cluster/Recovery/Shell Cluster/Standby/Shell",
+        "Cluster/Purging/Shell",
         "Hosting Registration",
     ];
 

@@ -36,6 +36,21 @@ public sealed class CatalogAccessTests() : GuardedNodeTest("eu", "us")
     }
 
     [Fact]
+    public async Task Purging_needs_admin_and_write_on_each_name()
+    {
+        Assert.True(await ReloadAsync(Policy + """
+              - {principals: [app], stores: [mine], allow: [admin]}
+              - {principals: [support], stores: [mine], allow: [read, write]}
+            """));
+        await NewestLevel.WaitAsync(Cluster.Hosts);
+        await As("root").CreateStoreAsync("mine");
+
+        await DeniedAsync(() => As("app").PurgeAsync(["mine"]));
+        await DeniedAsync(() => As("support").PurgeAsync(["mine"], new() { DryRun = true }));
+        Assert.Empty((await As("root").PurgeAsync(["mine"], new() { StallTimeout = Wait.Patience })).Remaining);
+    }
+
+    [Fact]
     public async Task A_closed_connection_keeps_no_deleted_store_in_memory()
     {
         WeakReference store = await UseAndDeleteAsync();

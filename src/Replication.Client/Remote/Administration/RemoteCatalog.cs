@@ -1,4 +1,6 @@
+using Replication.Cluster.Purging;
 using Replication.Cluster.Record.Shell;
+using Replication.Grpc.Api;
 using Replication.Grpc.Api.V1;
 using Replication.Hosting;
 using static Replication.Grpc.Remote.ClusterMethods;
@@ -84,6 +86,14 @@ internal sealed class RemoteCatalog(RemoteCaller caller)
 
         // After an attempt whose reply was lost, the next one finds nothing to delete.
         return ResponseOf(result, name, token).Deleted || (result.MayHaveEntered && isListed);
+    }
+
+    /// <summary>Has a node serve one round of a purge.</summary>
+    public async Task<PurgeMessage> PurgeAsync(PurgeMessage round, CancellationToken token)
+    {
+        PurgeStoreResponse response =
+            await CallAsync(PurgeStore, round.ToRequest(), round.Store, token).ConfigureAwait(false);
+        return response.ToMessage(round.Store);
     }
 
     private static StoreInfo Read(StoreDescription store) =>

@@ -34,6 +34,13 @@ internal static class ClusterMethods
             IsNodeLocal = true,
         };
 
+    public static readonly RemoteMethod<PurgeStoreRequest, PurgeStoreResponse> PurgeStore =
+        new("Catalog/PurgeStore", CallKind.RepeatableWrite, AccessRule.WriteAdmin, r => r.Group)
+        {
+            IsNodeLocal = true,
+            AuditWords = r => [$"{r.Step}"],
+        };
+
     public static readonly RemoteMethod<ListStoresRequest, ListStoresResponse> ListStores =
         new("Catalog/ListStores", CallKind.Read, AccessRule.Status, r => r.Group) { IsNodeLocal = true };
 
@@ -113,7 +120,7 @@ internal static class ClusterMethods
     [
         CreateStore, CreatePlacedStore, UpdateStore, DeleteStore, ListStores, GetPlacement, AddNode, EnrollNode,
         RemoveNode, ChangeNodes, DrainNode, Rebalance, Recover, GetState, Prepare, Start, Describe, Assign, GetReport,
-        ConfirmClock, HashData, CreateRestoredStore, CancelRecovery,
+        ConfirmClock, HashData, CreateRestoredStore, CancelRecovery, PurgeStore,
     ];
 
     private static IEnumerable<string> StepsOf(RecoverRequest request) =>

@@ -352,6 +352,7 @@ internal sealed class BackupWriter(
                 foreach (string name in store)
                 {
                     groups.Add(await CopyOrRenewAsync(name, selection, basis, options, token).ConfigureAwait(false));
+                    PurgeCheck.RequireNoneSince(basis, groups[^1].State);
                 }
             }
             catch (ReplicationException error) when (!_isWriting && error is not AccessDeniedException)

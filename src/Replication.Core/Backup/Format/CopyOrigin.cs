@@ -38,6 +38,11 @@ internal sealed record CopyOrigin(
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public long RestoredAs { get; init; }
 
+    /// <summary>Gets the entry of the source's last purge; 0 if there was none. No chain continues across one.
+    /// </summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public long PurgeIndex { get; init; }
+
     /// <summary>Gets the identity of the changes in a store's increment. Other copies have it in their data.</summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
     public HistorySegment[]? Segments { get; init; }

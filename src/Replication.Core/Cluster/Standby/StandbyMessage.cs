@@ -1,4 +1,5 @@
 using System.Text.Json.Serialization;
+using Replication.Cluster.Purging;
 using Replication.Geo;
 using Replication.Geo.State;
 using Replication.Primitives;
@@ -31,11 +32,13 @@ internal enum StandbyCall
     Leave = 32,
     Drain = 33,
     Promise = 34,
+    Purge = 35,
 
     // From another node of this cluster.
     Survey = 50,
     FindCopy = 51,
     Inspect = 52,
+    PurgeNode = 53,
 }
 
 /// <summary>A request or reply about a standby cluster: the version byte, then this record as <see cref="LinkJson"/>
@@ -135,6 +138,8 @@ internal sealed record StandbyMessage(StandbyCall Call)
 
     public GroupDivergence[]? Reports { get; init; }
 
+    public PurgeMessage? Purge { get; init; }
+
     public string? Warning { get; init; }
 
     public LinkError? Error { get; init; }
@@ -145,7 +150,7 @@ internal sealed record StandbyMessage(StandbyCall Call)
     public bool IsFromOperator => Call is >= StandbyCall.Create and <= StandbyCall.Restore;
 
     [JsonIgnore]
-    public bool IsFromPeer => Call is >= StandbyCall.Heartbeat and <= StandbyCall.Promise;
+    public bool IsFromPeer => Call is >= StandbyCall.Heartbeat and <= StandbyCall.Purge;
 
     public static StandbyMessage Of(LinkException error) =>
         Reply with { Error = error.Error, ErrorText = error.Message };
@@ -178,6 +183,7 @@ internal sealed record StandbyMessage(StandbyCall Call)
     // The serializer lets missing properties and the elements of arrays be null.
     private bool IsWellFormed() =>
         Nodes is null or { IsWellFormed: true } && (Record is null || IsValid(Record))
+        && Purge?.IsWellFormed() != false
         && Array.TrueForAll(Stores ?? [], IsValid)
         && Array.TrueForAll(Names ?? [], name => name is { Length: > 0 and <= 128 })
         && Array.TrueForAll(Deletions ?? [], each => each is { Group: { }, History.IsWellFormed: true })

@@ -1,4 +1,6 @@
 using Grpc.Core;
+using Replication.Cluster.Purging;
+using Replication.Cluster.Purging.Shell;
 using Replication.Cluster.Record.Shell;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Authorization;
@@ -20,6 +22,9 @@ internal sealed class CatalogService(
     Func<CatalogCalls?> catalog, ApiErrors errors, Func<ServerCallContext, (string? Refusal, NodeId Node)> authorize,
     MemberPlacement placement) : V1.Catalog.CatalogBase
 {
+    /// <summary>Gets what returns the host's purges; null while the node starts.</summary>
+    public Func<HostPurge?> Purges { get; init; } = () => null;
+
     public override Task<CreateStoreResponse> CreateStore(CreateStoreRequest request, ServerCallContext context) =>
         RunAsync(request.Group, async calls =>
         {
@@ -121,6 +126,27 @@ internal sealed class CatalogService(
                     .ConfigureAwait(false),
             };
         });
+
+    public override Task<PurgeStoreResponse> PurgeStore(PurgeStoreRequest request, ServerCallContext context) =>
+        RunAsync(request.Group, async calls =>
+        {
+            Authorize(calls, context);
+            PurgeMessage round = request.ToMessage();
+            Validate(request.Group, () =>
+            {
+                CatalogArguments.CheckLength(request.Group);
+                if (!Enum.IsDefined(round.Step) || round.Targets.Concat(round.StandbyTargets).Any(IsInvalid)
+                    || Math.Max(round.Targets.Length, round.StandbyTargets.Length) > Primitives.PartitionName.MaxCount)
+                {
+                    throw new ArgumentException("The step is unknown, or the progress is not that of a response.");
+                }
+            });
+            HostPurge purges = Purges() ?? throw errors.Starting(request.Group, WriteOutcome.Unspecified);
+            return (await purges.RunRoundAsync(round, context.WorkToken()).ConfigureAwait(false)).ToResponse();
+        });
+
+    private static bool IsInvalid(PurgeTarget target) =>
+        target is not { Group.Length: <= 128, Revision: >= 0, FirstKept: >= 0, Index: > 0 };
 
     private static GroupKind KindOf(StoreKind kind) =>
         kind == StoreKind.Unspecified ? GroupKind.KeyValueStore : (GroupKind)kind;

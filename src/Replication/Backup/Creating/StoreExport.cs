@@ -15,6 +15,23 @@ internal static class StoreExport
 {
     private static readonly ChangeQuery Page = new(KeyRange.All) { MaxBytes = 64 << 10 };
 
+    /// <summary>Writes the state without the history that was compacted, which the store may hold for longer.</summary>
+    /// <returns>The origin of that copy.</returns>
+    public static CopyOrigin WriteState(Stream destination, EngineSnapshot state, CopyOrigin origin)
+    {
+        var head = (StoreHead)state.Metadata!;
+        StoreHead trimmed = head with { Start = FindCompactedEnd(state, head) };
+        trimmed.Tail = trimmed.CopyRetainedTail();
+        byte[] first = SystemRows.KeyOf(SystemTable.History, trimmed.FirstChunk);
+        KeyValueStateForm.Write(destination, KeyValueStateKind.Store, state, RowsOf, trimmed);
+        return origin with { OldestTimestamp = trimmed.Start.Timestamp.Value };
+
+        IEnumerable<Row> RowsOf(KeySpace space) => space != KeySpace.System
+            ? state.Rows(space, default, default)
+            : state.Rows(space, first, default)
+                .Select(row => row.Key.Span.SequenceEqual(first) ? WithZeros(state, row, trimmed.DiscardedBytes) : row);
+    }
+
     /// <summary>Writes the state that the store would have after discarding all its history.</summary>
     /// <returns>The origin of that copy.</returns>
     public static CopyOrigin WriteWithoutHistory(Stream destination, EngineSnapshot state, CopyOrigin origin)
@@ -80,6 +97,32 @@ internal static class StoreExport
 
         ChangeFrames.Write(destination, []);
         LeaseFrames.Write(destination, LeaseBalance.ReadAll(state).Where(lease => lease.Term < 0));
+    }
+
+    // The record of the oldest revision goes too if it has values that this revision replaced.
+    private static HistoryMark FindCompactedEnd(EngineSnapshot state, StoreHead head)
+    {
+        HistoryReader history = new(state, head, new HistoryCache(maxIndexBytes: 0));
+        HistoryMark before = history.FindLast(mark => mark.Revision < head.OldestRevision);
+        HistoryMark oldest = history.FindLast(mark => mark.Revision <= head.OldestRevision);
+        List<PastKey> changes = [];
+        if (oldest.Offset > before.Offset)
+        {
+            history.ReadKeys(before.Offset, changes);
+        }
+
+        return changes.Exists(change => change.Length > 0)
+            ? oldest
+            : before with { Revision = Math.Max(before.Revision, head.OldestRevision - 1) };
+    }
+
+    private static Row WithZeros(EngineSnapshot state, Row chunk, int count)
+    {
+        Span<byte> fields = Row.WriteFields(
+            stackalloc byte[Row.MaxFieldBytes], chunk.ValueBytes, chunk.Index, chunk.Timestamp, chunk.Revisions);
+        byte[] payload = [.. fields, .. state.RecordOf(chunk).Value.Span];
+        Array.Clear(payload, fields.Length, count);
+        return new(chunk.Space, chunk.Key, payload, isBorrowed: false);
     }
 
     private static ShippedChange Ship(KeyValueChange change) =>

@@ -45,6 +45,7 @@ internal static class RestoreEpochs
     {
         // The new cluster may hold the upgrade. Otherwise its own gate moves the group again.
         head?.IsGuarded = false;
+        head?.PurgeIndex = head.PurgedRevision = 0;
         head?.LearnEpoch(floors.Of(name) - 1);
         if (head is { IsUpgraded: false, HighestEpoch: HistoryIds.LastEpoch })
         {

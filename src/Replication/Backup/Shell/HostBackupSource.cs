@@ -224,6 +224,7 @@ internal sealed class HostBackupSource(
             Origin = head is null ? null : HeadOrigin.Of(head) with
             {
                 IsCurrent = head.Geo.Role == confirmed,
+                PurgeIndex = head.PurgeIndex,
                 Segments = request.HistoryId == 0
                     ? null
                     : HistorySegments.Between(head.Segments, request.AfterRevision, head.Revision),
@@ -237,9 +238,11 @@ internal sealed class HostBackupSource(
             {
                 LogExport.WriteAfter(output, (EngineSnapshot)snapshot, after);
             }
-            else if (request.OmitsHistory && head is StoreHead)
+            else if (head is StoreHead)
             {
-                CopyOrigin origin = StoreExport.WriteWithoutHistory(output, (EngineSnapshot)snapshot, state.Origin!);
+                CopyOrigin origin = request.OmitsHistory
+                    ? StoreExport.WriteWithoutHistory(output, (EngineSnapshot)snapshot, state.Origin!)
+                    : StoreExport.WriteState(output, (EngineSnapshot)snapshot, state.Origin!);
                 state = state with { Origin = origin };
             }
             else

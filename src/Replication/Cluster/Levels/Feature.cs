@@ -64,4 +64,7 @@ internal enum Feature
 
     /// <summary>In a copy, and once a store begins another epoch, a key's version follows from its revision.</summary>
     RevisionVersions,
+
+    /// <summary>An entry has every replica erase deleted data from its files.</summary>
+    Purges,
 }

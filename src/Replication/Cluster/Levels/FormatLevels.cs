@@ -21,6 +21,7 @@ internal static class FormatLevels
             Feature.RevisionSkips,
             Feature.KeptCopies,
             Feature.RevisionVersions,
+            Feature.Purges,
         ]),
     ];
 

@@ -15,6 +15,7 @@ internal abstract record GroupHead : IEngineMetadata
     private const long KnownEpochTag = 1;
     private const long FormatTag = 2;
     private const long SegmentsTag = 3;
+    private const long PurgeTag = 4;
 
     // The terms in which the last segment began, and in which a leader last gave its random bits.
     private long _segmentTerm;
@@ -48,6 +49,15 @@ internal abstract record GroupHead : IEngineMetadata
 
     /// <summary>Gets or sets whether a segmented group has format 7. A restore clears it.</summary>
     public bool IsGuarded { get; set; }
+
+    /// <inheritdoc/>
+    public long PurgeIndex { get; set; }
+
+    /// <summary>Gets or sets the highest revision through which a purge has discarded the history.</summary>
+    public long PurgedRevision { get; set; }
+
+    /// <inheritdoc/>
+    public virtual int DiscardedBytes => 0;
 
     /// <summary>Gets or sets the indexes of a store, in the order of their slots.</summary>
     public StoreIndex[] Indexes { get; set; } = [];
@@ -266,6 +276,11 @@ internal abstract record GroupHead : IEngineMetadata
                 NumberList.Write(ref writer, [SegmentsTag, _segmentTerm, _randomTerm, .. pairs]);
             }
 
+            if (PurgeIndex > 0)
+            {
+                NumberList.Write(ref writer, PurgeTag, PurgeIndex, PurgedRevision);
+            }
+
             WriteUpgradedFields(ref writer);
             if (KnownEpoch > 0)
             {
@@ -295,6 +310,10 @@ internal abstract record GroupHead : IEngineMetadata
                 IsRecorded = true;
                 IsSegmented = numbers[1] >= GroupFormat.Segmented;
                 IsGuarded = numbers[1] >= GroupFormat.Guarded;
+            }
+            else if (numbers is [PurgeTag, > 0 and long index, long revision])
+            {
+                (PurgeIndex, PurgedRevision) = (index, revision);
             }
             else if (numbers is [SegmentsTag, long segmentTerm, long randomTerm, .. var pairs] && pairs.Length % 2 == 0)
             {

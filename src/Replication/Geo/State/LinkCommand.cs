@@ -47,6 +47,10 @@ internal enum LinkStep : byte
 
     /// <summary>Deletes some tombstones, or some rows of a deleted active-active link.</summary>
     Collect = 12,
+
+    /// <summary>Discards the history through the revision in the number, and starts a purge on every replica. It needs
+    /// format 7, and works in any role.</summary>
+    Purge = 13,
 }
 
 /// <summary>A command of format 3: the format, the step, the timestamp that the entry must exceed (8 bytes), and this

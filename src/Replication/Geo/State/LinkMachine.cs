@@ -74,6 +74,11 @@ internal abstract class LinkMachine(IRevisionEngine engine, GroupHead head)
     {
     }
 
+    /// <summary>Discards the history through a revision, held or not.</summary>
+    protected virtual void DiscardHistory(long revision)
+    {
+    }
+
     /// <summary>Executes a step of an active-active link. Returns false, without effect, if it does not apply.
     /// </summary>
     protected virtual bool Merge(in ApplyContext context, LinkCommand command) => false;
@@ -120,6 +125,9 @@ internal abstract class LinkMachine(IRevisionEngine engine, GroupHead head)
                 return true;
             case { Step: LinkStep.SetMesh or LinkStep.Merge or LinkStep.Collect }:
                 return Merge(context, command);
+            case { Step: LinkStep.Purge, Number: >= 0 } when head.Has(Feature.Purges):
+                Purge(context, Math.Min(command.Number, head.Revision));
+                return true;
             case { Step: LinkStep.ClearStaged }:
                 Delete(
                     KeySpace.Staging,
@@ -132,6 +140,17 @@ internal abstract class LinkMachine(IRevisionEngine engine, GroupHead head)
                 return true;
             default:
                 return !head.IsPrimary && Copy(context, command);
+        }
+    }
+
+    private void Purge(in ApplyContext context, long revision)
+    {
+        (head.PurgeIndex, head.PurgedRevision) = (context.Id.Index.Value, Math.Max(head.PurgedRevision, revision));
+        DiscardHistory(revision);
+        if (head.IsPrimary)
+        {
+            // A promotion may have interrupted a batch that came in parts.
+            DeleteRows(SystemTable.Parts);
         }
     }
 

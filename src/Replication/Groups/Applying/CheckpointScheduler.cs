@@ -52,7 +52,8 @@ internal sealed class CheckpointScheduler(
 
     private bool Fits => applier.Worker.Usage.CheckpointBytes <= group.Turn.CheckpointSpaceBytes;
 
-    private bool IsRequested => _mustRewrite || _requested > applier.CheckpointId.Index;
+    private bool IsRequested =>
+        _mustRewrite || _requested > applier.CheckpointId.Index || engine is { AwaitsPurge: true };
 
     private bool CanPostpone => !IsRequested && !group.Turn.IsDiskFull
         && !group.Turn.Memory.MustWrite(applier.UnwrittenBytes)

@@ -13,6 +13,9 @@ internal sealed class CompactionScheduler
     // Each poll that finds no work adds a second, because a node may have thousands of idle groups.
     private const int MaxPollSeconds = 60;
 
+    // While the node takes writes, a step of a purge delays its next job by this multiple of its duration.
+    private const int PurgeRestFactor = 5;
+
     private readonly GroupContext _group;
     private readonly GroupApplier _applier;
     private readonly IMachineCompaction _compaction;
@@ -21,6 +24,7 @@ internal sealed class CompactionScheduler
     private int _pollSeconds = 1;
     private bool _isRunning;
     private bool _hasStalled;
+    private Instant _purgeAt;
 
     public CompactionScheduler(GroupContext group, GroupApplier applier, IMachineCompaction compaction)
     {
@@ -66,24 +70,32 @@ internal sealed class CompactionScheduler
         // Read first: a reader that ends on another thread sets IsDue before it clears this.
         bool needsPolling = _compaction.NeedsPolling;
         TurnContext turn = _group.Turn;
-        if (_compaction.IsDue || turn.Now >= Deadline)
+        Instant purgeAt = _compaction.CanPurge ? _purgeAt : Instant.Never;
+        if (_compaction.IsDue || turn.Now >= Instant.Min(Deadline, purgeAt))
         {
             (_isRunning, Deadline) = (true, Instant.Never);
             _pollSeconds = _compaction.IsDue ? 1 : Math.Min(_pollSeconds + 1, MaxPollSeconds);
-            turn.Compactions.Post(new StepItem(this, turn, isBusy: turn.Now < _load.HeavyUntil));
+            turn.Compactions.Post(
+                new StepItem(this, turn, isBusy: turn.Now < _load.HeavyUntil, mayPurge: turn.Now >= purgeAt));
         }
         else
         {
             var delay = TimeSpan.FromSeconds(turn.IsDiskFull ? 1 : _pollSeconds);
-            Deadline = needsPolling ? Instant.Min(Deadline, turn.Now + delay) : Instant.Never;
+            Deadline = Instant.Min(purgeAt, needsPolling ? Instant.Min(Deadline, turn.Now + delay) : Instant.Never);
         }
     }
 
     /// <summary>Ends compaction for good, so that closing the group does not wait for a whole step.</summary>
     public void Cancel() => _compaction.Cancel();
 
-    private void StepCompleted()
+    private void StepCompleted(Instant postedAt, long unwrittenBefore)
     {
+        TurnContext turn = _group.Turn;
+        if (_compaction.HasPurged && turn.Memory.UnwrittenBytes != unwrittenBefore)
+        {
+            _purgeAt = Instant.Max(_purgeAt, postedAt) + (PurgeRestFactor * (turn.Now - postedAt));
+        }
+
         _applier.Worker.Run(_compaction.Refresh);
         _applier.Worker.Then(() =>
         {
@@ -93,15 +105,19 @@ internal sealed class CompactionScheduler
         });
     }
 
-    private sealed class StepItem(CompactionScheduler owner, TurnContext turn, bool isBusy) : BackgroundItem(turn.Home)
+    private sealed class StepItem(CompactionScheduler owner, TurnContext turn, bool isBusy, bool mayPurge)
+        : BackgroundItem(turn.Home)
     {
+        private readonly Instant _postedAt = turn.Now;
+        private readonly long _unwrittenBytes = turn.Memory.UnwrittenBytes;
+
         protected override GroupSlot? Slot => owner._group.Slot;
 
         protected override string Name => $"The compaction of group {owner._group.Name}";
 
         protected override void Work() =>
-            owner._compaction.Step(turn.Memory.UnwrittenBytes + turn.Memory.CheckpointBytes, isBusy);
+            owner._compaction.Step(turn.Memory.UnwrittenBytes + turn.Memory.CheckpointBytes, isBusy, mayPurge);
 
-        protected override void Completed(GroupExecutor executor) => owner.StepCompleted();
+        protected override void Completed(GroupExecutor executor) => owner.StepCompleted(_postedAt, _unwrittenBytes);
     }
 }

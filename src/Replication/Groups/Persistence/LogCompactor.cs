@@ -1,11 +1,12 @@
 using Replication.Diagnostics;
 using Replication.Groups.Snapshots;
 using Replication.Primitives;
+using Replication.Storage.Manifests;
 
 namespace Replication.Groups.Persistence;
 
 /// <summary>Drops the entries of a group's log that a checkpoint covers, and tracks whether the log is full.</summary>
-internal sealed class LogCompactor(GroupContext group, GroupLog log, bool isWitness)
+internal sealed class LogCompactor(GroupContext group, GroupLog log, bool isWitness, ManifestStore? tables)
 {
     // A start reads the whole log, and beyond this multiple of the state a snapshot is much cheaper than a replay.
     private const int AbsentLogPerState = 4;
@@ -55,11 +56,16 @@ internal sealed class LogCompactor(GroupContext group, GroupLog log, bool isWitn
     public bool TryCompact(LogIndex checkpoint, GroupSnapshots snapshots, out LogIndex target)
     {
         (GroupSettings settings, RaftView raft) = (group.Settings, group.Raft);
-        target = LogIndex.Min(checkpoint, FindUnneeded(checkpoint, snapshots));
+        LogIndex lagging = _lagging.Observe(raft, checkpoint, group.Turn.Now);
+        target = LogIndex.Min(checkpoint, FindUnneeded(checkpoint, lagging, snapshots));
         bool isFull = CheckFull(checkpoint);
         long trailing = Math.Min(settings.TrailingEntries, settings.TrailingBytesMax / log.MeanEntryBytes);
-        target = LogIndex.Min(target + -(isFull ? 0 : trailing), raft.Status.DurableIndex + -1);
-        if (target <= log.Base.Index || !(_isDue || isFull || target - log.Base.Index >= trailing))
+
+        // A purge drops the entries before its own, even if an absent member then needs a snapshot.
+        LogIndex purged = LogIndex.Min(new(Math.Max(0, (tables?.Current.PurgedIndex ?? 0) - 1)), lagging);
+        target = LogIndex.Min(LogIndex.Max(target + -(isFull ? 0 : trailing), purged), raft.Status.DurableIndex + -1);
+        if (target <= log.Base.Index
+            || !(_isDue || isFull || target - log.Base.Index >= trailing || purged > log.Base.Index))
         {
             return false;
         }
@@ -80,10 +86,9 @@ internal sealed class LogCompactor(GroupContext group, GroupLog log, bool isWitn
     }
 
     // Finds the last entry that is not kept for another member.
-    private LogIndex FindUnneeded(LogIndex checkpoint, GroupSnapshots snapshots)
+    private LogIndex FindUnneeded(LogIndex checkpoint, LogIndex lagging, GroupSnapshots snapshots)
     {
         GroupSettings settings = group.Settings;
-        LogIndex lagging = _lagging.Observe(group.Raft, checkpoint, group.Turn.Now);
         if (isWitness || group.Turn.Memory.MustShortenLog(log.PositionBytes))
         {
             return checkpoint;

@@ -70,7 +70,8 @@ internal abstract class CallerProposal : Proposal
         {
             End(_retry.MayHaveExecuted ? Unknown(completion) : completion);
         }
-        else if (Attempt.IsNone || completion.Result.Span is [< (byte)CommandResultCode.Repeated, ..])
+        else if (completion.Result.Span is [< (byte)CommandResultCode.Repeated, ..]
+            || (Attempt.IsNone && completion.Result.Span is not [(byte)CommandResultCode.ResultWithheld]))
         {
             End(completion);
         }

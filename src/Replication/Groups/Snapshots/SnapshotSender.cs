@@ -137,7 +137,8 @@ internal sealed class SnapshotSender
             return;
         }
 
-        if (_shipment is { IsDamaged: true })
+        // After a purge, followers get the new files instead.
+        if (_shipment is { } sent && (sent.IsDamaged || sent.Manifest.PurgedIndex != _owner.Store!.Current.PurgedIndex))
         {
             Release();
         }

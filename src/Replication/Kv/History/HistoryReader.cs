@@ -169,8 +169,13 @@ internal sealed class HistoryReader(EngineSnapshot state, StoreHead head, Histor
 
     private HistoryMark MarkOfChunk(long chunk) => SystemRows.MarkOf(state.Row(SystemTable.History, chunk));
 
-    private ReadOnlyMemory<byte> ReadChunk(long chunk) => chunk == head.TailChunk
-        ? head.Tail
-        : cache.FindChunk(chunk)
-            ?? cache.AddChunk(chunk, state.RecordOf(state.Row(SystemTable.History, chunk)!.Value).Value);
+    private ReadOnlyMemory<byte> ReadChunk(long chunk) =>
+        chunk == head.TailChunk ? head.Tail : cache.FindChunk(chunk) ?? LoadChunk(chunk);
+
+    // A purge puts zeros before the start, where the reader of an older snapshot still needs the history.
+    private ReadOnlyMemory<byte> LoadChunk(long chunk)
+    {
+        ReadOnlyMemory<byte> bytes = state.RecordOf(state.Row(SystemTable.History, chunk)!.Value).Value;
+        return head.PurgeIndex > 0 && chunk == head.FirstChunk ? bytes : cache.AddChunk(chunk, bytes);
+    }
 }

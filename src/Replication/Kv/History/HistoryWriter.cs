@@ -108,6 +108,22 @@ internal sealed class HistoryWriter(IRevisionEngine engine, StoreHead head, Leas
         return error;
     }
 
+    /// <summary>Discards the history through a revision, whose own record has the values that it replaced. Earlier
+    /// holds end.</summary>
+    public void Purge(long revision)
+    {
+        HistoryMark last;
+        using (EngineSnapshot state = engine.CaptureApplied())
+        {
+            HistoryReader reader = new(state, head, new HistoryCache(maxIndexBytes: 0));
+            last = reader.FindLast(mark => mark.Revision <= revision);
+        }
+
+        Discard(last with { Revision = Math.Max(last.Revision, revision) });
+        head.Holds = Array.FindAll(head.Holds, hold => hold.Revision >= head.OldestRevision);
+        head.Tail = head.CopyRetainedTail();
+    }
+
     public StoreError CompactForEtcd(long revision)
     {
         // etcd accepts revision 0 as long as nothing has been compacted.

@@ -104,6 +104,12 @@ internal sealed record StoreHead : GroupHead
 
     public int TailBytes => (int)(EndOffset % ChunkBytes);
 
+    /// <summary>Gets the number of the chunk in which the history starts.</summary>
+    public long FirstChunk => Start.Offset / ChunkBytes;
+
+    /// <inheritdoc/>
+    public override int DiscardedBytes => (int)(Start.Offset % ChunkBytes);
+
     /// <remarks><see cref="Backup.Format.StoredOrigin"/> reads the first fields too.</remarks>
     public static StoreHead Decode(ReadOnlyMemory<byte> bytes)
     {
@@ -184,6 +190,14 @@ internal sealed record StoreHead : GroupHead
     public KeyValueItem Versioned(KeyValueItem item) => HasRevisionVersions && item.Version != LogIndex.Zero
         ? item with { Version = VersionOf(item.Version, item.ModRevision) }
         : item;
+
+    /// <summary>Copies <see cref="Tail"/>, with zeros in place of discarded history.</summary>
+    public byte[] CopyRetainedTail()
+    {
+        byte[] tail = [.. Tail];
+        Array.Clear(tail, 0, FirstChunk == TailChunk ? DiscardedBytes : 0);
+        return tail;
+    }
 
     /// <summary>Gets the id of the history in which a revision was written.</summary>
     public long OriginOf(long revision)

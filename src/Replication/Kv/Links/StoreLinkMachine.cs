@@ -143,6 +143,8 @@ internal sealed class StoreLinkMachine(
 
     protected override void EpochRaised() => leases.BeginEpoch();
 
+    protected override void DiscardHistory(long revision) => history.Purge(revision);
+
     protected override bool Merge(in ApplyContext context, LinkCommand command) =>
         writer.Merges.Execute(context, command);
 

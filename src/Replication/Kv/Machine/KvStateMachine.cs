@@ -30,6 +30,7 @@ internal sealed class KvStateMachine : ICheckpointedStateMachine
     private ArrayBufferWriter<byte> _answers = new();
     private RevisionMachine? _revisions;
     private MergeRefusal _refusal;
+    private Action? _eraseResults;
 
     /// <summary>Takes up an engine; owns it from now on.</summary>
     /// <param name="engine">The engine.</param>
@@ -235,6 +236,8 @@ internal sealed class KvStateMachine : ICheckpointedStateMachine
     /// <inheritdoc/>
     public void Dispose() => _engine.Dispose();
 
+    void ICheckpointedStateMachine.OnPurge(Action eraseResults) => _eraseResults = eraseResults;
+
     private void LoadRevisions(StoreHead? head) => LsmEngine.Load(_engine, () =>
         _revisions = head is null ? null : new RevisionMachine(RevisionEngine!, head with { }, Timers).In(_partition));
 
@@ -272,6 +275,11 @@ internal sealed class KvStateMachine : ICheckpointedStateMachine
         if (LinkCommand.IsOne(command.Span))
         {
             revisions.Links.Execute(context, command, result);
+            if (revisions.Head.PurgeIndex == context.Id.Index.Value)
+            {
+                _eraseResults?.Invoke();
+            }
+
             return;
         }
 

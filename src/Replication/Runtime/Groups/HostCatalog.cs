@@ -69,6 +69,10 @@ internal sealed class HostCatalog
     /// <summary>Gets the placed groups that have moved away. They do not hold their names.</summary>
     public IEnumerable<GroupRecord> Freed => _placed.Values.Where(record => record.IsFreed);
 
+    /// <summary>Gets the groups that were removed or have moved away.</summary>
+    public IEnumerable<GroupRecord> Gone =>
+        _removed.Concat(_placed).Select(each => each.Value).Where(record => !record.HasReplica);
+
     /// <summary>Gets how many placed groups this node has a replica of.</summary>
     public int PlacedCount => _placed.Count(each => !each.Value.IsFreed);
 

@@ -47,6 +47,37 @@ internal sealed class CompactionPlanner(Manifest manifest, TableSizes sizes, dou
             ?? ReclaimValues(trees);
     }
 
+    /// <summary>Plans to merge a table, or the oldest runs of level 0, into the next level in use.</summary>
+    public CompactionJob PushDown(int index, int level, bool mayStay = false, Table? table = null)
+    {
+        TableTree tree = manifest.Trees[index];
+        long[] targets = TargetsOf(tree);
+        int below = Enumerable.Range(level + 1, Bottom - level)
+            .First(deeper => targets[deeper] > 0 || tree.TablesAt(deeper).Length > 0);
+        Table[] lower = tree.TablesAt(below);
+        if (level > 0)
+        {
+            table ??= tree.TablesAt(level).MinBy(
+                upper => Overlapping(lower, upper).Sum(other => (double)other.Info.Length) / upper.Info.Length)!;
+            return new(index, [new SortedRun(level, [table])], below);
+        }
+
+        // A few rows are not worth rewriting a large level.
+        SortedRun[] runs = [.. tree.Runs.Take(tree.TopRuns).TakeLast(MaxMergedRuns)];
+        long bytes = runs.Sum(run => run.Bytes);
+        bool stays = mayStay && bytes < sizes.TableBytes
+            && 2 * sizes.LevelRatio * bytes < lower.Sum(other => (long)other.Info.Length);
+        return new(index, runs, stays ? 0 : below);
+    }
+
+    /// <summary>Plans to rewrite the first table with garbage at its own level; null if there is none.</summary>
+    public CompactionJob? Rewrite(int[] trees, Func<TableInfo, bool> hasGarbage) => (
+        from tree in trees
+        from run in manifest.Trees[tree].Runs
+        from table in run.Tables
+        where hasGarbage(table.Info)
+        select new CompactionJob(tree, [run with { Tables = [table] }], run.Level)).FirstOrDefault();
+
     private IEnumerable<(int Tree, int Level, double Score)> Overfull(int index)
     {
         TableTree tree = manifest.Trees[index];
@@ -68,28 +99,6 @@ internal sealed class CompactionPlanner(Manifest manifest, TableSizes sizes, dou
         }
 
         return targets;
-    }
-
-    private CompactionJob PushDown(int index, int level, bool mayStay = false, Table? table = null)
-    {
-        TableTree tree = manifest.Trees[index];
-        long[] targets = TargetsOf(tree);
-        int below = Enumerable.Range(level + 1, Bottom - level)
-            .First(deeper => targets[deeper] > 0 || tree.TablesAt(deeper).Length > 0);
-        Table[] lower = tree.TablesAt(below);
-        if (level > 0)
-        {
-            table ??= tree.TablesAt(level).MinBy(
-                upper => Overlapping(lower, upper).Sum(other => (double)other.Info.Length) / upper.Info.Length)!;
-            return new(index, [new SortedRun(level, [table])], below);
-        }
-
-        // A few rows are not worth rewriting a large level.
-        SortedRun[] runs = [.. tree.Runs.Take(tree.TopRuns).TakeLast(MaxMergedRuns)];
-        long bytes = runs.Sum(run => run.Bytes);
-        bool stays = mayStay && bytes < sizes.TableBytes
-            && 2 * sizes.LevelRatio * bytes < lower.Sum(other => (long)other.Info.Length);
-        return new(index, runs, stays ? 0 : below);
     }
 
     // Garbage goes when the rows that hide it reach it. The bottom level alone has none.
@@ -132,13 +141,6 @@ internal sealed class CompactionPlanner(Manifest manifest, TableSizes sizes, dou
 
         return Rewrite(trees, table => Array.Exists(table.ValueUses, use => use.File == sparsest.Info.Number));
     }
-
-    private CompactionJob? Rewrite(int[] trees, Func<TableInfo, bool> hasGarbage) => (
-        from tree in trees
-        from run in manifest.Trees[tree].Runs
-        from table in run.Tables
-        where hasGarbage(table.Info)
-        select new CompactionJob(tree, [run with { Tables = [table] }], run.Level)).FirstOrDefault();
 
     private double DeadShareOf(Table file) =>
         1 - ((double)Uses[file.Info.Number] / (file.Info.Length - TableFormat.HeaderBytes));

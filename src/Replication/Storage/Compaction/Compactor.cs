@@ -25,6 +25,8 @@ internal sealed class Compactor(ManifestStore store, double deadRatio, long rese
     private volatile bool _isStopped;
     private (CompactionJob? Job, long Generation) _running;
     private (Manifest? Manifest, long FreeBytes) _blocked;
+    private TablePurge? _purge;
+    private volatile bool _isInPurgeJob;
 
     /// <summary>Gets whether <see cref="Step"/> may have work now.</summary>
     public bool IsDue => !_isStopped
@@ -32,6 +34,13 @@ internal sealed class Compactor(ManifestStore store, double deadRatio, long rese
 
     /// <summary>Gets whether work may arise without a write, when a reader ends or the free space changes.</summary>
     public bool NeedsPolling => _dependsOnSpace || store.HasOldPins || Indexer?.IsWaiting == true;
+
+    /// <summary>Gets whether a purge waits for steps, and nothing is known to prevent them.</summary>
+    public bool CanPurge =>
+        store.Current.IsPurging && !_isStopped && _blocked.Manifest is null && store.Folder.Damage is null;
+
+    /// <summary>Gets whether the last step belonged to a purge.</summary>
+    public bool HasPurged => _isInPurgeJob;
 
     public IIndexer? Indexer { get; set; }
 
@@ -44,8 +53,9 @@ internal sealed class Compactor(ManifestStore store, double deadRatio, long rese
     /// <summary>Does a bounded amount of work. Damage ends compaction, and is left in the table folder.</summary>
     /// <param name="promisedBytes">The free space that the node's next checkpoints need.</param>
     /// <param name="isBusy">See <see cref="CompactionPlanner.IsBusy"/>.</param>
+    /// <param name="mayPurge">Whether the next job of a purge may begin. It then goes before other work.</param>
     /// <exception cref="StorageFailedException">The disk failed.</exception>
-    public void Step(long promisedBytes = 0, bool isBusy = false)
+    public void Step(long promisedBytes = 0, bool isBusy = false, bool mayPurge = false)
     {
         lock (_step)
         {
@@ -58,7 +68,7 @@ internal sealed class Compactor(ManifestStore store, double deadRatio, long rese
             using (PinnedManifest pinned = store.Pin())
             {
                 // Work that damage prevents is due again after a repair, which may keep the manifest.
-                bool isSettled = store.Folder.Damage is null && !TryCompact(pinned, promisedBytes, isBusy);
+                bool isSettled = store.Folder.Damage is null && !TryCompact(pinned, promisedBytes, isBusy, mayPurge);
                 _settled = isSettled && store.Folder.Damage is null ? pinned.Manifest : null;
             }
 
@@ -77,7 +87,21 @@ internal sealed class Compactor(ManifestStore store, double deadRatio, long rese
         _step.Exit();
     }
 
-    private bool TryCompact(PinnedManifest pinned, long promisedBytes, bool isBusy)
+    // Returns null once it has committed the end of the purge.
+    private CompactionJob? PlanPurge(Manifest manifest, CompactionPlanner planner)
+    {
+        TablePurge purge = _purge = _purge?.Generation == manifest.Generation ? _purge : new(manifest);
+        CompactionJob? job = purge.Plan(manifest, planner);
+        if (job is null)
+        {
+            store.Commit(purge.Finish);
+            _purge = null;
+        }
+
+        return job;
+    }
+
+    private bool TryCompact(PinnedManifest pinned, long promisedBytes, bool isBusy, bool mayPurge)
     {
         Manifest manifest = pinned.Manifest;
         long freeBytes = store.Folder.Files.GetFreeBytes() - promisedBytes;
@@ -91,23 +115,25 @@ internal sealed class Compactor(ManifestStore store, double deadRatio, long rese
         CompactionPlanner planner = isLow ? eager : new(manifest, Sizes, deadRatio) { IsBusy = isBusy };
         CompactionJob? job = _running.Generation == manifest.Generation ? _running.Job : null;
         (_running, _blocked) = (default, default);
+        _isInPurgeJob = job is null ? mayPurge && manifest.IsPurging : _isInPurgeJob;
         try
         {
             // The node's other groups share this thread.
             using FileErrors.Scope scope = FileErrors.FailFast();
-            if (job is null && !isLow && !IsBehind && Indexer?.TryStep(pinned, CheckSpace) == true)
+            if (job is null && !_isInPurgeJob && !isLow && !IsBehind && Indexer?.TryStep(pinned, CheckSpace) == true)
             {
                 return true;
             }
 
-            job ??= planner.Plan();
+            job ??= _isInPurgeJob ? PlanPurge(manifest, planner) : planner.Plan();
             if (job is null)
             {
                 _dependsOnSpace = eager.Plan() is not null;
-                return isLow && Indexer?.TryStep(pinned, CheckSpace) == true;
+                return _isInPurgeJob || (isLow && Indexer?.TryStep(pinned, CheckSpace) == true);
             }
 
-            Table[] sparse = isLow ? [.. planner.SparseValueFiles.Take(1)] : planner.SparseValueFiles;
+            Table[] sparse = job.ValueFiles ?? planner.SparseValueFiles;
+            sparse = isLow ? [.. sparse.Take(1)] : sparse;
 
             // A job frees its inputs only at its end, so a large one would use up the reserve and have writes rejected.
             // If even a part does not fit, the whole still may, because its deletes cancel its puts.
@@ -149,8 +175,14 @@ internal sealed class Compactor(ManifestStore store, double deadRatio, long rese
             }
         }
 
-        void Run(CompactionJob next, Table[] sparse) =>
+        void Run(CompactionJob next, Table[] sparse)
+        {
             _running = (new CompactionStep(store, pinned, next, sparse, CheckSpace).Run(), manifest.Generation);
+            if (_running.Job is null)
+            {
+                next.Completed?.Invoke();
+            }
+        }
 
         void CheckSpace(int bytes)
         {

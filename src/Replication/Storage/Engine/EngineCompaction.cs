@@ -14,6 +14,10 @@ internal sealed class EngineCompaction(LsmEngine engine) : IMachineCompaction
 
     public bool IsBehind => engine.Compactor.IsBehind;
 
+    public bool CanPurge => engine.Compactor.CanPurge;
+
+    public bool HasPurged => engine.Compactor.HasPurged;
+
     public long AppliedBytes => engine.TotalMemtableBytes;
 
     public long BytesPerStep => engine.Store.Folder.Sizes.SmallBytes;
@@ -22,7 +26,8 @@ internal sealed class EngineCompaction(LsmEngine engine) : IMachineCompaction
 
     public void TakeOver() => engine.IsCompactedByOwner = true;
 
-    public void Step(long promisedBytes, bool isBusy) => engine.Compactor.Step(promisedBytes, isBusy);
+    public void Step(long promisedBytes, bool isBusy, bool mayPurge = false) =>
+        engine.Compactor.Step(promisedBytes, isBusy, mayPurge);
 
     public void Refresh() => engine.Refresh();
 

@@ -87,6 +87,12 @@ internal interface IEngineMetadata
     /// <summary>Gets the format to write: 2, or at least 3 if the staging key space may be in use.</summary>
     int Format { get; }
 
+    /// <summary>Gets the last entry that asked for a purge; 0 if none did.</summary>
+    long PurgeIndex { get; }
+
+    /// <summary>Gets how many bytes at the start of the system stream's first record are no longer needed.</summary>
+    int DiscardedBytes { get; }
+
     byte[] Encode();
 }
 

@@ -90,6 +90,9 @@ internal sealed class LsmEngine : IRevisionEngine
 
     public bool HasFlushedHistory => State.Spilled is { IsHistoryOnly: true };
 
+    /// <summary>Gets whether a purge was applied that no checkpoint has begun.</summary>
+    public bool AwaitsPurge => (Metadata?.PurgeIndex ?? 0) != Store.Current.PurgeIndex;
+
     public long IndexBytes => Math.Max(IndexBytesOf(KeySpace.User), IndexBytesOf(KeySpace.Staging));
 
     /// <inheritdoc/>
@@ -274,6 +277,11 @@ internal sealed class LsmEngine : IRevisionEngine
         (EngineState frozen, RowCounts[] counts) = _rows.Freeze();
         (Func<Table[]> writeAttachment, Action attachmentWritten) = Attachment.Capture(attachment.ToArray());
         int largestValueBytes = LargestValueBytes;
+        if (AwaitsPurge)
+        {
+            Payloads?.RefuseExistingFiles();
+        }
+
         MemtableFlush flush = new(Store.Folder, frozen, counts) { Payloads = Payloads?.TakeApplied() };
         return new StagedWork(
             $"The checkpoint of entry {id}",

@@ -42,6 +42,15 @@ internal sealed record Manifest
     /// <summary>Gets the offset up to which the <see cref="IndexTree"/> covers the retained history.</summary>
     public long IndexedOffset { get; init; }
 
+    /// <summary>Gets the last purge that a checkpoint has begun. The segments and the attachment have nothing that was
+    /// deleted before that entry.</summary>
+    public long PurgeIndex { get; init; }
+
+    /// <summary>Gets the last purge that compaction has finished, which says the same of all other files.</summary>
+    public long PurgedIndex { get; init; }
+
+    public bool IsPurging => PurgeIndex != PurgedIndex;
+
     public TableTree[] Trees { get; init; } = [.. Enumerable.Repeat(TableTree.Empty, TreeCount)];
 
     /// <summary>Gets the files that hold the large values of tables, and the adopted ones of segments.</summary>

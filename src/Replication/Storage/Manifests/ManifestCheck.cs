@@ -14,6 +14,7 @@ internal static class ManifestCheck
     {
         Require(
             manifest is { Generation: < MaxNumber, LastNumber: < MaxNumber, Format: > 0 }
+                && manifest is { PurgeIndex: < MaxNumber, PurgedIndex: < MaxNumber }
                 && manifest.LargestValueBytes <= TableFormat.MaxBlockBytes
                 && manifest.AllTables.Sum(table => (double)table.Info.RowBytes) < MaxNumber,
             "A number is out of range.");

@@ -16,11 +16,14 @@ internal static class ManifestForm
     /// <summary>The version of a manifest whose segments use value files. The encoding is the same.</summary>
     public const int AdoptingVersion = 3;
 
-    /// <summary>Gets what a file of this name may be.</summary>
-    public static ReadOnlySpan<int> Versions => [Version, DropMark.Version, AdoptingVersion];
+    /// <summary>The version of a manifest that also has the two indexes of a purge.</summary>
+    public const int PurgingVersion = 4;
 
-    public static int VersionOf(Manifest manifest) =>
-        Array.Exists(manifest.Trees, tree => Array.Exists(tree.Segments, segment => segment.UsesValueFiles))
+    /// <summary>Gets what a file of this name may be.</summary>
+    public static ReadOnlySpan<int> Versions => [Version, DropMark.Version, AdoptingVersion, PurgingVersion];
+
+    public static int VersionOf(Manifest manifest) => HasPurge(manifest) ? PurgingVersion
+        : Array.Exists(manifest.Trees, tree => Array.Exists(tree.Segments, segment => segment.UsesValueFiles))
             ? AdoptingVersion
             : Version;
 
@@ -28,10 +31,13 @@ internal static class ManifestForm
     {
         ArrayBufferWriter<byte> buffer = new(expectedBytes + 1);
         StrictWriter writer = new(buffer);
-        NumberList.Write(
-            ref writer, manifest.Generation, manifest.LastNumber, manifest.Id.Term.Value, manifest.Id.Index.Value,
+        long[] purge = HasPurge(manifest) ? [manifest.PurgeIndex, manifest.PurgedIndex] : [];
+        NumberList.Write(ref writer,
+        [
+            manifest.Generation, manifest.LastNumber, manifest.Id.Term.Value, manifest.Id.Index.Value,
             manifest.Timestamp.Value, manifest.Format, manifest.IsSwapped ? 1 : 0, manifest.LargestValueBytes,
-            manifest.IndexFloor, manifest.IndexedOffset);
+            manifest.IndexFloor, manifest.IndexedOffset, .. purge,
+        ]);
         writer.Write(manifest.Metadata.Span);
         WriteTables(ref writer, manifest.Attachment);
         WriteTables(ref writer, manifest.ValueFiles);
@@ -62,7 +68,7 @@ internal static class ManifestForm
         StrictReader reader = new(content);
         try
         {
-            long[] head = ReadNumbers(ref reader, 10);
+            long[] head = ReadNumbers(ref reader, 10, optional: 2);
             long own = generation ?? head[0];
             Table Open(TableInfo info) => new(folder, own, info, folder.Register());
             Manifest manifest = new()
@@ -76,6 +82,8 @@ internal static class ManifestForm
                 LargestValueBytes = checked((int)head[7]),
                 IndexFloor = head[8],
                 IndexedOffset = head[9],
+                PurgeIndex = head.ElementAtOrDefault(10),
+                PurgedIndex = head.ElementAtOrDefault(11),
                 Metadata = reader.ReadBytesArray(),
                 Attachment = ReadTables(ref reader, Open),
                 ValueFiles = ReadTables(ref reader, Open),
@@ -97,6 +105,8 @@ internal static class ManifestForm
                 $"the manifest is malformed: {error.Message} {StorageCorruptedException.WhatToDo}");
         }
     }
+
+    private static bool HasPurge(Manifest manifest) => manifest.PurgeIndex + manifest.PurgedIndex > 0;
 
     private static void WriteTables(ref StrictWriter writer, Table[] tables)
     {
@@ -191,10 +201,11 @@ internal static class ManifestForm
         return tables;
     }
 
-    private static long[] ReadNumbers(ref StrictReader reader, int count)
+    private static long[] ReadNumbers(ref StrictReader reader, int count, int optional = 0)
     {
         long[] numbers = NumberList.Read(ref reader);
-        return numbers.Length == count && !Array.Exists(numbers, long.IsNegative)
+        return (numbers.Length == count || numbers.Length == count + optional)
+            && !Array.Exists(numbers, long.IsNegative)
             ? numbers
             : throw new MessagePackSerializationException($"Expected {count} numbers that are not negative.");
     }

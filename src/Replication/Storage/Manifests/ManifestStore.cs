@@ -14,12 +14,15 @@ namespace Replication.Storage.Manifests;
 internal sealed class ManifestStore
 {
     private readonly Lock _commit = new();
+    private readonly Lock _pins = new();
+
+    // The PurgedIndex of each replaced manifest that is still pinned.
+    private readonly List<long> _oldPins = [];
     private volatile PinnedManifest _current;
     private Exception? _failure;
     private volatile string[]? _orphans;
     private volatile DropMark? _mark;
     private long _orphanBytes;
-    private int _oldPins;
     private int _contentBytes;
     private long _writtenBytes;
 
@@ -43,7 +46,7 @@ internal sealed class ManifestStore
     public long WrittenBytes => Volatile.Read(ref _writtenBytes);
 
     /// <summary>Gets whether a reader or transfer still holds a replaced manifest.</summary>
-    public bool HasOldPins => Volatile.Read(ref _oldPins) > 0;
+    public bool HasOldPins => _oldPins.Count > 0;
 
     /// <summary>Gets whether an empty state stands in for a damaged manifest.</summary>
     public bool IsStandIn => _orphans is not null;
@@ -203,14 +206,33 @@ internal sealed class ManifestStore
                 _mark = null;
             }
 
-            Interlocked.Increment(ref _oldPins);
+            lock (_pins)
+            {
+                _oldPins.Add(before.Manifest.PurgedIndex);
+            }
+
             _current = new PinnedManifest(this, next);
             before.Dispose();
             return true;
         }
     }
 
-    public void Unpinned() => Interlocked.Decrement(ref _oldPins);
+    public void Unpinned(Manifest replaced)
+    {
+        lock (_pins)
+        {
+            _oldPins.Remove(replaced.PurgedIndex);
+        }
+    }
+
+    /// <summary>Tells whether a reader or transfer still holds files from before the end of a purge.</summary>
+    public bool HasPinsBefore(long purgeIndex)
+    {
+        lock (_pins)
+        {
+            return _oldPins.Exists(purged => purged < purgeIndex);
+        }
+    }
 
     private static string PathIn(TableFolder folder) => FilePath.Combine(folder.Directory, ManifestForm.FileName);
 

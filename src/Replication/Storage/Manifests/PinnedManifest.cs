@@ -93,7 +93,7 @@ internal sealed class PinnedManifest : IDisposable
 
             if (_extended is null)
             {
-                _store.Unpinned();
+                _store.Unpinned(Manifest);
             }
             else
             {

@@ -21,6 +21,7 @@ internal sealed class GroupPayloads(TableFolder folder, Func<ReadOnlyMemory<byte
     private ReadOnlyMemory<byte> _payload;
     private int _nextValue;
     private int _unusedBytes;
+    private long _lastRefusedFile;
 
     /// <inheritdoc cref="TableSizes.PayloadFlushBytes"/>
     public int MinFlushBytes => folder.Sizes.PayloadFlushBytes;
@@ -94,7 +95,8 @@ internal sealed class GroupPayloads(TableFolder folder, Func<ReadOnlyMemory<byte
     /// </summary>
     public void Appended(long position, ReadOnlySpan<byte> record)
     {
-        if (_applying is not { Values: var values } entry || !_payload.Span.Overlaps(record, out int at))
+        if (_applying is not { Values: var values } entry || entry.File.Name.Number <= _lastRefusedFile
+            || !_payload.Span.Overlaps(record, out int at))
         {
             return;
         }
@@ -124,6 +126,9 @@ internal sealed class GroupPayloads(TableFolder folder, Func<ReadOnlyMemory<byte
 
         (_applying, _payload) = (null, default);
     }
+
+    /// <summary>Has checkpoints copy from the files that exist now, which may also hold purged records.</summary>
+    public void RefuseExistingFiles() => (_applied, _lastRefusedFile) = (null, folder.LastNumber);
 
     /// <summary>Hands the records that were applied since the last call to a checkpoint.</summary>
     public PayloadAdoption? TakeApplied()

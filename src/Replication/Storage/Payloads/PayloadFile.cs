@@ -112,6 +112,15 @@ internal sealed class PayloadFile(IFileSystem files, RecordLogOptions log, Paylo
         }
     }
 
+    /// <summary>Has later values go into another file.</summary>
+    public void Seal()
+    {
+        lock (_lock)
+        {
+            _isSealed = true;
+        }
+    }
+
     /// <summary>Deletes the write-ahead log's name for it. If a power loss undoes that, the next start repeats it.
     /// </summary>
     public void Delete()

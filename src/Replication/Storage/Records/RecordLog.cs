@@ -127,6 +127,24 @@ internal abstract class RecordLog : IRecordLog
     /// <summary>Has earlier segments deleted when they are given up, instead of kept as spares.</summary>
     public void NeverRecycleBefore(long segment) => Segments.FirstReusable = Math.Max(Segments.FirstReusable, segment);
 
+    /// <summary>Durably fills up the last segment, and removes the spares. No segment before the next record is
+    /// recycled, so truncating up to that record leaves no earlier byte in any file.</summary>
+    public void EndSegment()
+    {
+        FillSegment();
+        Flush();
+        NeverRecycleBefore(Segments.Geometry.SegmentOf(TailAddress));
+        try
+        {
+            Segments.Cut(TailAddress);
+            Segments.Sync();
+        }
+        catch (Exception exception)
+        {
+            throw Faulted(exception);
+        }
+    }
+
     public void Flush()
     {
         ThrowIfUnusable();

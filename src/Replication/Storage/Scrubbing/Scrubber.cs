@@ -192,7 +192,8 @@ internal sealed class Scrubber(ManifestStore store)
             using FileErrors.Scope scope = FileErrors.FailFast();
             using IFile file = Folder.Files.Open(path, FileOpenMode.Existing);
             file.DropCache();
-            _ = AtomicFile.Read(Folder.Files, path, ManifestForm.Version, ManifestForm.AdoptingVersion);
+            _ = AtomicFile.Read(
+                Folder.Files, path, ManifestForm.Version, ManifestForm.AdoptingVersion, ManifestForm.PurgingVersion);
             return true;
         }
         catch (ReplicationException error)

@@ -40,6 +40,9 @@ internal sealed class WalBatch
 
     public bool IsEmpty => _operations.Count == 0;
 
+    /// <summary>Gets whether its flush also ends the segment; see <see cref="WalPurge"/>.</summary>
+    public bool EndsSegment { get; init; }
+
     /// <summary>Gets the bytes of the payloads of its new entries.</summary>
     public long PayloadBytes { get; private set; }
 

@@ -48,6 +48,7 @@ internal sealed class WriteAheadLog : IDisposable
     {
         _payloads = new PayloadFolder(files, options);
         Repair = new WalRepair(log, files, options, _payloads);
+        Purge = new WalPurge(log, files, options, _payloads);
         _payloads.Lost = file => Repair.Report(file.LastAddress, file.Name);
         _payloads.Recover(replay.Split);
         _payloads.DeleteOrphans();
@@ -71,11 +72,13 @@ internal sealed class WriteAheadLog : IDisposable
 
     public WalRepair Repair { get; }
 
+    public WalPurge Purge { get; }
+
     /// <summary>Gets whether something was appended that no flush has covered.</summary>
     public bool NeedsFlush => _pending.Count > _flushing;
 
     /// <summary>Gets whether the next flush may be one of <see cref="BeginFlush"/>: it gives no segments up.</summary>
-    public bool CanBeginFlush => !_compacted && !Repair.NeedsFlush;
+    public bool CanBeginFlush => !_compacted && !Repair.NeedsFlush && !Purge.IsDue;
 
     /// <summary>Gets the error that stopped the log; null while it is well.</summary>
     public Exception? Fault { get; private set; }
@@ -95,7 +98,9 @@ internal sealed class WriteAheadLog : IDisposable
 
     /// <summary>Gets the address of the first segment that stays if the log is cleaned: what is needed of the records
     /// before is to be copied. 0 if the log is short enough. Callable from any thread.</summary>
-    public long CleanBelow => Math.Max(CleanBelowBeyond(SegmentsMax), Math.Max(PlainBelow, Repair.CleanBelow));
+    public long CleanBelow => Math.Max(CleanBelowBeyond(SegmentsMax), Math.Max(PlainBelow, MustCleanBelow));
+
+    private long MustCleanBelow => Math.Max(Repair.CleanBelow, Purge.CleanBelow);
 
     // An encrypted log cleans its plain segments, however short it is.
     private long PlainBelow => _log is EncryptedRecordLog log && log.BeginAddress < log.PlainBelow ? log.PlainBelow : 0;
@@ -105,7 +110,7 @@ internal sealed class WriteAheadLog : IDisposable
     /// <param name="copyBytesMax">The most bytes that may be copied for it.</param>
     public long CleanBelowWhenFull(long copyBytesMax) =>
         Volatile.Read(ref _neededBytes) <= copyBytesMax
-            ? Math.Max(CleanBelowBeyond(segments: 2), Repair.CleanBelow)
+            ? Math.Max(CleanBelowBeyond(segments: 2), MustCleanBelow)
             : 0;
 
     /// <summary>Opens the log and reads what it holds.</summary>
@@ -141,6 +146,7 @@ internal sealed class WriteAheadLog : IDisposable
     public void Append(WalBatch batch)
     {
         _pending.Enqueue(batch);
+        Purge.IsDue |= batch.EndsSegment;
         if (Fault is null && _deferred.Count + batch.Large.Count > 0)
         {
             _deferred.Add(batch);
@@ -195,7 +201,7 @@ internal sealed class WriteAheadLog : IDisposable
         {
             try
             {
-                _compacted |= Repair.BeforeFlush();
+                _compacted |= Repair.BeforeFlush() | Purge.BeforeFlush();
                 bool releases = _compacted;
                 long begin = _compacted ? CarryForward() : 0;
                 _compacted = false;
@@ -212,6 +218,7 @@ internal sealed class WriteAheadLog : IDisposable
                 }
 
                 Repair.AfterFlush();
+                Purge.AfterFlush();
             }
             catch (Exception exception)
             {

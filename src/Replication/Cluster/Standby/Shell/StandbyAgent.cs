@@ -1,3 +1,4 @@
+using Replication.Cluster.Purging;
 using Replication.Geo;
 using Replication.Geo.Shell;
 using Replication.Geo.State;
@@ -62,6 +63,12 @@ internal sealed class StandbyAgent
 
     public GroupInspector Inspector { get; }
 
+    /// <summary>Gets or sets what serves the primary's round of a purge, for this whole cluster.</summary>
+    public Func<PurgeMessage, CancellationToken, Task<PurgeMessage>>? PurgeCopyAsync { get; set; }
+
+    /// <summary>Gets or sets what serves a round of a purge for this node's replicas.</summary>
+    public Func<PurgeMessage, CancellationToken, Task<PurgeMessage>>? PurgeNodeAsync { get; set; }
+
     /// <summary>Gets whether this node may acknowledge writes now, without I/O.</summary>
     public bool AcceptsWrites => _reporter.AcceptsWrites;
 
@@ -107,6 +114,10 @@ internal sealed class StandbyAgent
     /// <inheritdoc cref="LinkEnvironment.FindCopyAsync"/>
     public Task<GeoStatus?> FindCopyAsync(string group, CancellationToken cancellationToken) =>
         _survey.FindCopyAsync(group, cancellationToken);
+
+    /// <summary>Sends a request to the other cluster of the pair.</summary>
+    public Task<StandbyMessage> CallPeerAsync(StandbyMessage request, CancellationToken cancellationToken) =>
+        _contact.CallAsync(_context.Record.Peer ?? throw StandbyArguments.NoPeer(), request, cancellationToken);
 
     /// <inheritdoc cref="LinkEnvironment.MayCopyStore"/>
     public bool MayCopyStore(string group)
@@ -161,6 +172,9 @@ internal sealed class StandbyAgent
                 case StandbyCall.FindCopy:
                     GeoStatus? copy = _survey.FindCopy(request.Name, needsLeader: true);
                     return (StandbyMessage.Reply with { Copy = copy }).Encode();
+                case StandbyCall.PurgeNode when (request.Purge, PurgeNodeAsync) is ({ } round, { } serve):
+                    round = await serve(round, cancellationToken).ConfigureAwait(false);
+                    return (StandbyMessage.Reply with { Purge = round }).Encode();
                 case StandbyCall.Inspect:
                     return (StandbyMessage.Reply with { Inspected = Inspector.Serve(request.Names ?? []) }).Encode();
                 default:
@@ -217,6 +231,9 @@ internal sealed class StandbyAgent
             case StandbyCall.Drain:
                 reply = await _switchover.DrainAsync(request, cancellationToken).ConfigureAwait(false);
                 break;
+            case StandbyCall.Purge:
+                reply = reply with { Purge = await ServePurgeAsync(request, cancellationToken).ConfigureAwait(false) };
+                break;
             case StandbyCall.Promise:
                 reply = reply with
                 {
@@ -227,6 +244,13 @@ internal sealed class StandbyAgent
 
         return _contact.Signed(reply);
     }
+
+    private Task<PurgeMessage> ServePurgeAsync(StandbyMessage request, CancellationToken cancellationToken) =>
+        StandbyRules.IsPeer(_context.Record, request) && _context.Record.Role == GeoRole.Standby
+        && (request.Purge, PurgeCopyAsync) is ({ Sources: not null } round, { } serve)
+            ? serve(round, cancellationToken)
+            : throw StandbyChecks.WrongState(
+                $"Cluster {_context.ClusterId} is not the caller's standby now. Run 'replication standby status'.");
 
     private async Task<StandbyMessage> OperateAsync(
         StandbyMessage request, StandbyRecord record, CancellationToken token)

@@ -30,7 +30,13 @@ internal sealed class MemtableFlush(TableFolder folder, EngineState frozen, RowC
     {
         using PinnedManifest pinned = store.Pin();
         _valueFiles = pinned.Manifest.ValueFiles;
-        SpilledTables written = Write(tree => WriteStream(pinned.Manifest.Trees[tree].Segments, tree));
+        long purgeIndex = frozen.Metadata?.PurgeIndex ?? 0;
+        SegmentPurge? purge = purgeIndex == pinned.Manifest.PurgeIndex ? null : new(folder, frozen, Copy);
+        SpilledTables written = Write(tree =>
+        {
+            Table[] segments = WriteStream(pinned.Manifest.Trees[tree].Segments, tree);
+            return purge?.Rewrite(segments, tree) ?? segments;
+        });
         Table[] attached = writeAttachment();
 
         // Compaction may have changed the runs meanwhile, but never the segments.
@@ -43,6 +49,7 @@ internal sealed class MemtableFlush(TableFolder folder, EngineState frozen, RowC
             Attachment = attached,
             IsSwapped = frozen.IsSwapped,
             LargestValueBytes = largestValueBytes,
+            PurgeIndex = purgeIndex,
             ValueFiles = [.. current.ValueFiles, .. written.ValueFiles, .. Payloads?.Adopted ?? []],
             Trees =
             [

@@ -143,6 +143,7 @@ internal sealed class StatePublisher
             long floor = _pins.Select(pin => pin.Value).Append(current.Timestamp.Value - _window).Min();
             while (_past.TryPeek(out (EngineState State, HybridTimestamp Until) oldest)
                 && (!_keepsPast || oldest.Until.Value <= floor
+                    || oldest.State.Tables.Manifest.PurgedIndex != current.Tables.Manifest.PurgedIndex
                     || oldest.State.Tables.Manifest.Generation != current.Tables.Manifest.Generation))
             {
                 _past.Dequeue().State.Tables.Dispose();
