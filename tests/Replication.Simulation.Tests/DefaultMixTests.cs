@@ -197,6 +197,7 @@ public sealed class DefaultMixTests(ITestOutputHelper log)
         Probe.EmptyValueRead or Probe.NearMissRefused or Probe.StaleVersionRefused => config.HasSizedValues,
         Probe.MessageDropped => faults.Contains(FaultKind.Bandwidth),
         Probe.EntrySpilled => config.Spills,
+        Probe.PurgeResumed or Probe.PurgedValueSought => config.HasPurges,
         Probe.PayloadFileAdopted => config.HasPayloadFiles,
         Probe.TickAppliedAfterOutage => config.HasOutages,
         >= Probe.ResentWriteExecuted and <= Probe.StampRefused => config.HasStampingClients,

@@ -104,6 +104,7 @@ internal sealed record Profile(string Name, Func<ulong, SimulationConfig> Draw)
         (new("etcd", GeoProfile.DrawEtcd), 1),
         (new("mishaps", GeoProfile.DrawMishaps), 1),
         (new("standby", GeoProfile.DrawStandby), 1),
+        (new("purges", PurgeOperator.Draw), 2),
     ];
 
     /// <summary>Gets the default mix.</summary>

@@ -14,6 +14,8 @@ namespace Replication.Simulation;
 /// <summary>Runs the subject that a case names, with the operators and drills of the library's own features.</summary>
 internal sealed class SimulationRun : ClusterRun
 {
+    private PurgeOperator? _purges;
+
     /// <inheritdoc cref="Execute(SimulationCase, Action{string}?, RunRecording?)"/>
     public static SimulationResult Execute(SimulationConfig config, FaultPlan plan, Action<string>? trace = null) =>
         Execute(new SimulationCase(config, plan), trace);
@@ -36,6 +38,8 @@ internal sealed class SimulationRun : ClusterRun
     {
         new TableFaults(cluster).ScheduleNext();
         new TightDisks(cluster).Step();
+        _purges = cluster.Config.HasPurges ? new(cluster) : null;
+        _purges?.Step();
         if (cluster.Config.IsPlaced)
         {
             new PlacementOperator(cluster, plan).Step();
@@ -62,6 +66,7 @@ internal sealed class SimulationRun : ClusterRun
         try
         {
             base.CheckConverged(cluster);
+            _purges?.CheckFinished();
             if (cluster.Config.HasResourceDrill)
             {
                 new ResourceDrill(cluster).Run();

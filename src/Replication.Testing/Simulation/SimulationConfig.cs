@@ -156,6 +156,9 @@ internal sealed record SimulationConfig
     /// <summary>Gets whether logs are in the newest format, and put even small records into payload files.</summary>
     public bool HasPayloadFiles { get; init; }
 
+    /// <summary>Gets whether an operator purges the groups again and again.</summary>
+    public bool HasPurges { get; init; }
+
     /// <summary>Gets whether clients without a session stamp their writes and resend them.</summary>
     public bool HasStampingClients { get; init; }
 

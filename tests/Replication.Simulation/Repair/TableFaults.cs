@@ -52,8 +52,8 @@ internal sealed class TableFaults(SimulatedCluster cluster)
     {
         ScheduleNext();
 
-        // With tight disks, a spared node may fall behind every log, so only a majority is sure to hold the state.
-        int victims = cluster.Config.HasTightDisks ? (cluster.Nodes.Count - 1) / 2 : cluster.Nodes.Count - 1;
+        // With tight disks or purges, a spared node may fall behind every log, so only a majority surely has the state.
+        int victims = (cluster.Nodes.Count - 1) / (cluster.Config.HasTightDisks || cluster.Config.HasPurges ? 2 : 1);
         if (victims == 0)
         {
             return;

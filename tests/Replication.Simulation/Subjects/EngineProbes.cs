@@ -12,7 +12,7 @@ internal static class EngineProbes
         Count(Probe.InlineTable, trees.SelectMany(tree => tree.Tables).Any(table => table.Info.IsInline));
         Count(Probe.EveryLevelInUse, trees.Any(tree => tree.TablesAt(1).Length > 0));
         Count(Probe.ValueFile, store.Current.ValueFiles.Length > 0);
-        Count(Probe.PayloadFileAdopted, ManifestForm.VersionOf(store.Current) == ManifestForm.AdoptingVersion);
+        Count(Probe.PayloadFileAdopted, trees.SelectMany(tree => tree.Segments).Any(table => table.UsesValueFiles));
         Count(Probe.SeveralSegments, trees.Any(tree => tree.Segments.Length > 1));
         Count(Probe.BlockEvicted, store.Folder.Cache.Evictions > 0);
         Count(Probe.DescriptorEvicted, store.Folder.Cache.OpenFiles.Evictions > 0);

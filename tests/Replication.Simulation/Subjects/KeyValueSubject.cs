@@ -1,6 +1,7 @@
 using System.Text;
 using Replication.Hosting;
 using Replication.Kv.Duties;
+using Replication.Kv.History;
 using Replication.Kv.Machine;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
@@ -65,6 +66,11 @@ internal sealed class KeyValueSubject : SimulationSubject
         };
         IKeyValueEngine engine = factory.Open(files, records, replica.Of.Directory, options);
         EngineProbes.Note(node.Cluster.Probes, ((LsmEngine)engine).Store);
+        if (((LsmEngine)engine).Store.Current.IsPurging)
+        {
+            node.Cluster.Probes.Reached(Probe.PurgeResumed);
+        }
+
         return engine;
     }
 
@@ -126,13 +132,20 @@ internal sealed class KeyValueSubject : SimulationSubject
             if (space == KeySpace.System)
             {
                 hash.Add(StateHash.Of(row.Key.Span));
-                hash.Add(StateHash.Of(state.RecordOf(row).Value.Span));
+                hash.Add(StateHash.Of(state.RecordOf(row).Value.Span[DiscardedBytesOf(state, row)..]));
                 hash.Add(row.Timestamp.Value);
             }
         }
 
         return hash.Value;
     }
+
+    // Each replica's purge clears them up to where the history started at its own checkpoint.
+    private static int DiscardedBytesOf(EngineSnapshot state, Row row) =>
+        state.Metadata is StoreHead { PurgeIndex: > 0 } head
+        && row.Key.Span.SequenceEqual(SystemRows.KeyOf(SystemTable.History, head.FirstChunk))
+            ? head.DiscardedBytes
+            : 0;
 
     private static StoreDuties DutiesOf(GroupReplica replica, KvStateMachine machine, SimulationConfig config)
     {

@@ -1,4 +1,5 @@
 using Replication.Cluster.Levels;
+using Replication.Cluster.Levels.Gates;
 using Replication.Geo.Shell;
 using Replication.Geo.State;
 using Replication.Hosting;
@@ -23,6 +24,8 @@ internal sealed class LogSubject : SimulationSubject
     /// <summary>Gets what runs when a process has opened a log with links.</summary>
     public Action<GroupReplica, ReplicatedLog, LogStateMachine, LinkedGroup>? Opened { get; init; }
 
+    private static NodeLevel Newest => new() { Promised = FormatLevels.Newest, Recorded = FormatLevels.Newest };
+
     public override ClientWorkload CreateWorkload(SimulatedCluster cluster, IReadOnlyList<PlannedCall>? calls) =>
         new LogClients(cluster, calls is null ? null : new CallScript(calls, cluster.Config.Clients));
 
@@ -34,7 +37,9 @@ internal sealed class LogSubject : SimulationSubject
         TimeSpan sessionTimeout = TimeSpan.FromMilliseconds(config.SessionTimeoutMilliseconds);
         if (Links?.Invoke(replica.Process) is not { } environment)
         {
-            LogDuties? gate = config.HasTightDisks || config.HasPayloadFiles ? new(machine, () => 1, 1) : null;
+            LogDuties? gate =
+                config.HasTightDisks || config.HasPayloadFiles || config.HasPurges ? new(machine, () => 1, 1) : null;
+            gate?.Level = config.HasPurges ? Newest : new();
             return new Replica(
                 replica, machine, new(client, machine, LogArguments.RecordBytesMax, sessionTimeout), gate);
         }
@@ -45,7 +50,7 @@ internal sealed class LogSubject : SimulationSubject
         {
             // The default wait of retention needs the newest format in both clusters, which would be rare by chance.
             Level = config.Subject == SubjectKind.Streams && config.Seed % 4 != 3
-                ? new() { Promised = FormatLevels.Newest, Recorded = FormatLevels.Newest }
+                ? Newest
                 : node.Cluster.Upgrade.LevelOf(node),
         };
         LogLinkData data = new(client, machine);

@@ -501,6 +501,12 @@ internal enum Probe
     /// <summary>Writes resumed in time after a site was lost during a switchover.</summary>
     SiteLostWithinSwitchover,
 
+    /// <summary>A node opened its tables in the middle of a purge.</summary>
+    PurgeResumed,
+
+    /// <summary>Every disk was searched for a value that was deleted before a purge.</summary>
+    PurgedValueSought,
+
     /// <summary>A log's segment refers to a payload file that it adopted.</summary>
     PayloadFileAdopted,
 

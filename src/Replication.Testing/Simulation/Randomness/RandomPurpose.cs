@@ -93,4 +93,7 @@ internal enum RandomPurpose
 
     /// <summary>The lengths, counts and near misses of one operation, or with the number 0 of a whole run.</summary>
     Sizes = 132,
+
+    /// <summary>The settings of runs with purges, and the times of those.</summary>
+    Purges = 151,
 }

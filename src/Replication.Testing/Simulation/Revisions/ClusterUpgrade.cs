@@ -30,7 +30,7 @@ internal sealed class ClusterUpgrade : SimulationActor
     public NodeLevel LevelOf(SimulatedNode node)
     {
         SimulationConfig config = _cluster.Config;
-        bool needsNewest = config.HasLinkMishaps || config.HasStandbyCluster || config.HasOutages;
+        bool needsNewest = config.HasLinkMishaps || config.HasStandbyCluster || config.HasOutages || config.HasPurges;
         ulong mode = config.HasTightDisks || config.HasStampingClients || needsNewest ? 1 : config.Seed / 4 % 3;
         if (mode == 0 || (mode == 2 && node.Boots == 0) || !HasGate || _cluster.Nodes.Any(Holds))
         {
@@ -108,5 +108,5 @@ internal sealed class ClusterUpgrade : SimulationActor
         _cluster.Config.Seed % 4 == 3 && node.Boots == 0
         && _cluster.Config is { HasEtcdClients: false, IsPlaced: false, HasTightDisks: false }
         && _cluster.Config is { HasStampingClients: false, HasLinkMishaps: false, HasStandbyCluster: false }
-        && !_cluster.Config.HasOutages;
+        && _cluster.Config is { HasOutages: false, HasPurges: false };
 }
