@@ -21,8 +21,6 @@ internal static class IndexBenchmark
     private static readonly IndexDefinition ByUser =
         new("0", "by-user", [new("user", IndexMemberType.String), new("at", IndexMemberType.Time)]);
 
-    private static int _version;
-
     /// <summary>Alternates between a store without indexes and one with two, on three servers.</summary>
     public static async Task WritesAsync(ScaleRun run, int count, int seconds)
     {
@@ -105,24 +103,8 @@ internal static class IndexBenchmark
         }
     }
 
-    private static async Task<double> PutAsync(RemoteKeyValueStore store, int count, Task until)
-    {
-        Stopwatch clock = Stopwatch.StartNew();
-        int[] puts = await Task.WhenAll(Enumerable.Range(0, Writers).Select(async _ =>
-        {
-            int done = 0;
-            for (; !until.IsCompleted; done++)
-            {
-                int number = Random.Shared.Next(count);
-                byte[] item = Item(number, count, Interlocked.Increment(ref _version));
-                (await store.TryPutAsync(ScaleData.Key(number), item)).EnsureCommitted();
-            }
-
-            return done;
-        }));
-        await until;
-        return puts.Sum() / clock.Elapsed.TotalSeconds;
-    }
+    private static Task<double> PutAsync(RemoteKeyValueStore store, int count, Task until) =>
+        ScaleRun.OverwriteAsync(store, count, Writers, (number, version) => Item(number, count, version), until);
 
     private static async Task<double[]> LookUpAsync(RemoteKeyValueStore store, int count, CancellationToken token)
     {

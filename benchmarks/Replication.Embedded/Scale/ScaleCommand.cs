@@ -27,6 +27,7 @@ internal static class ScaleCommand
         Option<int> nodes = Symbols.Number("--nodes", "Processes.", 1, 5, 3);
         Option<int> items = Symbols.Number("--items", "Items, in millions.", 1, 100, 5);
         Option<int> pass = Symbols.Number("--pass", "Seconds for each pass of puts.", 1, 3600, 10);
+        Option<int> size = Symbols.Number("--mib", "The size of the store.", 1, 1 << 20, 5 << 10);
         return new("scale", "Measures memory, disk and pauses with much data, over time, and with many groups.")
         {
             Of("keys", "Fills a server's store and reads it back.", [count, random, Limit, Node], (line, run) =>
@@ -42,6 +43,8 @@ internal static class ScaleCommand
                 IndexBenchmark.WritesAsync(run, line.GetValue(count), line.GetValue(pass))),
             Of("index-build", "Builds an index under writes, and reads it.", [items, pass, Limit, Node], (line, run) =>
                 IndexBenchmark.BuildsAsync(run, 1_000_000 * line.GetValue(items), line.GetValue(pass))),
+            Of("purge", "Purges a store under writes.", [size, nodes, pass, Limit, Node], (line, run) =>
+                PurgeBenchmark.RunAsync(run, line.GetValue(size), line.GetValue(nodes), line.GetValue(pass))),
             Of("idle", "Measures servers with idle groups.", [groups, nodes, interval, Node], (line, run) =>
                 IdleBenchmark.RunAsync(run, line.GetValue(groups), line.GetValue(nodes), line.GetValue(interval))),
         };

@@ -6,6 +6,8 @@ namespace Replication.Embedded.Scale;
 /// <summary>Starts the node of one run, and reports what it uses.</summary>
 internal sealed record ScaleRun(string Folder, string Node, long LimitBytes, CancellationToken Token)
 {
+    private static int _version;
+
     public string PauseFile => Path.Combine(Folder, "pauses");
 
     /// <summary>Gets the collector's pauses so far, in milliseconds.</summary>
@@ -23,6 +25,27 @@ internal sealed record ScaleRun(string Folder, string Node, long LimitBytes, Can
         {
             throw new InvalidOperationException(failure);
         }
+    }
+
+    /// <summary>Puts new versions of random keys until a task ends, and returns the puts per second.</summary>
+    public static async Task<double> OverwriteAsync(
+        RemoteKeyValueStore store, int count, int writers, Func<int, int, byte[]> valueOf, Task until)
+    {
+        Stopwatch clock = Stopwatch.StartNew();
+        int[] puts = await Task.WhenAll(Enumerable.Range(0, writers).Select(async _ =>
+        {
+            int done = 0;
+            for (; !until.IsCompleted; done++)
+            {
+                int number = Random.Shared.Next(count);
+                byte[] value = valueOf(number, Interlocked.Increment(ref _version));
+                (await store.TryPutAsync(ScaleData.Key(number), value)).EnsureCommitted();
+            }
+
+            return done;
+        }));
+        await until;
+        return puts.Sum() / clock.Elapsed.TotalSeconds;
     }
 
     /// <summary>Runs a benchmark on one server that has the memory limit and otherwise the default options.</summary>
