@@ -263,22 +263,6 @@ public sealed class QueueFaultTests : QueueTestBase
     }
 
     [Fact]
-    public async Task Concurrent_enqueues_share_commits_and_a_refused_one_fails_alone()
-    {
-        await StartAsync(options => options.KeyValue.ValueBytesMax = 100);
-        await Work.EnqueueAsync("first");
-
-        await Task.WhenAll(Numbers(200).Select(number => Work.EnqueueAsync(number)));
-        Task[] mixed = [.. Enumerable.Range(0, 9).Select(at => Work.EnqueueAsync(new string('a', at == 7 ? 100 : 1)))];
-        await Assert.ThrowsAsync<ArgumentException>(() => Task.WhenAll(mixed));
-
-        Assert.Same(mixed[7], Assert.Single(mixed, each => each.IsFaulted));
-        KeyValueItem[] stored = await Data.EnumerateAsync("_queues/work/v1/msg/").ToArrayAsync();
-        Assert.Equal(209, stored.Length);
-        Assert.InRange(stored.DistinctBy(item => item.ModRevision).Count(), 3, 208);
-    }
-
-    [Fact]
     public async Task A_handler_continues_after_an_outage_of_the_cluster()
     {
         await StartAsync();

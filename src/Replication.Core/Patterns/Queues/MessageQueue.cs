@@ -33,21 +33,21 @@ internal sealed record MessageQueue(QueueKeys Keys, CollectionView View)
     public async Task<bool> EnqueueAsync(StoredMessage message, string? id, TimeSpan delay, CancellationToken token)
     {
         PartitionedStore store = await View.OpenDirectlyAsync(token).ConfigureAwait(false);
-        bool isNew = id is null;
-        id ??= QueueKeys.NewIdIn(store.Partitions[Random.Shared.Next(store.Partitions.Count)].Name);
-        byte[] key = Keys.Message(id);
-        IKeyValueStore partition = View.Apply(store.PartitionFor(key));
-        var clock = StoreClock.Of(partition);
-        await clock.RefreshAsync(partition, Keys, token).ConfigureAwait(false);
-        TxnOperation[] writes = Keys.Store(id, message with { Due = clock.DueAfter(delay) });
-        if (isNew)
+        KeyValueTransaction write = new();
+        if (id is null)
         {
-            await SharedEnqueues.CommitAsync(partition, writes, token).ConfigureAwait(false);
-            return true;
+            id = QueueKeys.NewIdIn(store.Partitions[Random.Shared.Next(store.Partitions.Count)].Name);
+        }
+        else
+        {
+            write.If(TxnCondition.Absent(Keys.Message(id)));
         }
 
-        KeyValueTransaction ifAbsent = new KeyValueTransaction().If(TxnCondition.Absent(key)).Then(writes);
-        return (await clock.CommitAsync(partition, ifAbsent, token).ConfigureAwait(false)).Succeeded;
+        IKeyValueStore partition = View.Apply(store.PartitionFor(Keys.Message(id)));
+        var clock = StoreClock.Of(partition);
+        await clock.RefreshAsync(partition, Keys, token).ConfigureAwait(false);
+        write.Then(Keys.Store(id, message with { Due = clock.DueAfter(delay) }));
+        return (await clock.CommitAsync(partition, write, token).ConfigureAwait(false)).Succeeded;
     }
 
     /// <summary>Deletes a message in any state. Returns whether it existed.</summary>
