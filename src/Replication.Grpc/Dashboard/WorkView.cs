@@ -62,7 +62,7 @@ internal sealed record WorkView(
         (Condition health, string status) = age >= LateMs ? (Condition.Warning, "Lagging")
             : dead > 0 ? (Condition.Warning, "Dead messages")
             : parts.Any(part => part.Running + part.Backlog > 0) ? (Condition.Ok, "Active")
-            : (Condition.Ok, "Idle");
+            : (Condition.Idle, "None due");
         return new(store, parts[0].Name, health, status, parts.Sum(part => part.Backlog), age / 1000.0)
         {
             IsCapped = parts.Any(part => part.Backlog >= StoredQueues.MaxCount),

@@ -12,7 +12,7 @@ export function backlogTable(work, matches, limit) {
     ...work.queues.map(item => ({ ...item, kind: 'queue' })),
   ].filter(item => matches(item.group));
   return items.length === 0 ? html('p', { class: 'empty' }, 'No backlog is reported.')
-    : table('backlogs', ['Name', 'Status', '#Waiting', '#Oldest', '#~Running', '#~Dead'], items, limit, item => [
+    : table('backlogs', ['Name', 'Status', '#Due', '#Oldest', '#~Running', '#~Dead'], items, limit, item => [
       title(item.name, item.kind, item.group),
       pill(item),
       `${count(item.count)}${item.isCapped ? '+' : ''}`,
