@@ -68,8 +68,10 @@ internal sealed class TablePurge(Manifest first)
         return next is null || next.Info.FirstKey.SequenceCompareTo(_lastKey) > 0
             || _pushedThrough.SequenceCompareTo(_lastKey) >= 0
             ? null
-            : planner.PushDown(_tree, _level, table: next)
-                with { Completed = () => _pushedThrough = next.Info.LastKey };
+            : planner.PushDown(_tree, _level, table: next) with
+            {
+                Completed = () => _pushedThrough = next.Info.LastKey,
+            };
     }
 
     private void NextLevel()
@@ -86,9 +88,8 @@ internal sealed class TablePurge(Manifest first)
             file => uses.GetValueOrDefault(file.Info.Number) != file.Info.Length - TableFormat.HeaderBytes)];
         _valueFiles.RemoveAll(file => !uses.ContainsKey(file.Info.Number));
         Table[] files = [.. _valueFiles.Take(ValueFilesAtOnce)];
-        return files is []
-            ? null
-            : planner.Rewrite(Trees, table => Array.Exists(table.ValueUses, use => use.File == files[0].Info.Number))!
-                with { ValueFiles = files };
+        return files is [] ? null : planner.Rewrite(Trees, UsesFirst)! with { ValueFiles = files };
+
+        bool UsesFirst(TableInfo table) => Array.Exists(table.ValueUses, use => use.File == files[0].Info.Number);
     }
 }
