@@ -30,6 +30,9 @@ internal sealed class CallAttempt
     /// <summary>Gets whether the request is large, and so counts as sent only with its last byte.</summary>
     public bool IsUpload => Confirm is not null;
 
+    /// <summary>Gets the size of a large request, once it is sent.</summary>
+    public long UploadedBytes { get; private set; }
+
     /// <summary>Gets whether the request or the response is on its way, so that a resend would only lose time.
     /// </summary>
     public bool MakesProgress => Traffic is { } traffic
@@ -143,6 +146,7 @@ internal sealed class CallAttempt
         {
             using UploadStream upload = new(stream, attempt.Traffic!, attempt.Confirm!);
             await body.CopyToAsync(upload).ConfigureAwait(false);
+            attempt.UploadedBytes = upload.Bytes;
             CountUnlessWithdrawn(ref attempt._completeSends);
             await upload.ReleaseAsync(CancellationToken.None).ConfigureAwait(false);
         }

@@ -8,6 +8,12 @@ internal sealed class ChannelTraffic(NodeChannelOptions options)
     /// <summary>After so many bytes of large requests, the client asks the node to confirm their arrival.</summary>
     public const int ConfirmedBytes = 128 << 10;
 
+    // While requests arrive this fast, a confirmation for each part would cost more than the part.
+    private const double FastBytesPerSecond = 4 << 20;
+    private const int FastConfirmedBytes = 16 * ConfirmedBytes;
+    private static readonly TimeSpan FastPeriod = TimeSpan.FromMilliseconds(250);
+
+    private readonly LastEvent _fast = new(options.Time);
     private readonly LastEvent _sent = new(options.Time);
     private readonly LastEvent _received = new(options.Time);
     private long _uploadedBytes;
@@ -28,7 +34,17 @@ internal sealed class ChannelTraffic(NodeChannelOptions options)
         IsSending || (options.IsNodeServing?.Invoke() == true && Answered.IsWithin(StallTimeout));
 
     /// <summary>Counts a part of a large request, and tells whether a confirmation is due.</summary>
-    public bool AddUploaded(int bytes) => Interlocked.Add(ref _uploadedBytes, bytes) % ConfirmedBytes < bytes;
+    public bool AddUploaded(int bytes) => Interlocked.Add(ref _uploadedBytes, bytes)
+        % (_fast.IsWithin(FastPeriod) ? FastConfirmedBytes : ConfirmedBytes) < bytes;
+
+    /// <summary>Notes that a large request has its response.</summary>
+    public void Uploaded(long bytes, TimeSpan took)
+    {
+        if (bytes > took.TotalSeconds * FastBytesPerSecond)
+        {
+            _fast.Record();
+        }
+    }
 
     public void Sent() => _sent.Record();
 

@@ -85,9 +85,12 @@ internal sealed class NodeChannel : IDisposable
         try
         {
             DateTime? deadline = attempt.ServerTimeout is null ? DateTime.UtcNow + limits.Timeout : null;
+            long start = _time.GetTimestamp();
             using AsyncUnaryCall<TResponse> call =
                 method(this, request, new(CallTracing.Headers(), deadline, end.Token));
-            return await call.ResponseAsync.ConfigureAwait(false);
+            TResponse response = await call.ResponseAsync.ConfigureAwait(false);
+            attempt.Traffic?.Uploaded(attempt.UploadedBytes, _time.GetElapsedTime(start));
+            return response;
         }
         catch (Exception e)
         {

@@ -8,6 +8,9 @@ internal sealed class UploadStream(Stream inner, ChannelTraffic traffic, Action<
 {
     private byte[] _last = [];
 
+    /// <summary>Gets the size of the body so far.</summary>
+    public long Bytes { get; private set; }
+
     public override bool CanRead => false;
 
     public override bool CanWrite => true;
@@ -36,6 +39,7 @@ internal sealed class UploadStream(Stream inner, ChannelTraffic traffic, Action<
 
         await ReleaseAsync(cancellationToken).ConfigureAwait(false);
         _last = buffer[^1..].ToArray();
+        Bytes += buffer.Length;
         for (ReadOnlyMemory<byte> rest = buffer[..^1]; !rest.IsEmpty;)
         {
             int bytes = Math.Min(rest.Length, ChannelTraffic.ConfirmedBytes);

@@ -66,6 +66,16 @@ public sealed class SlowLineTests : IAsyncLifetime
         await Wait.UntilAsync(() => node.Checks == 8);
     }
 
+    [Theory, InlineData(10, 0, 1), InlineData(1000, 0, 16), InlineData(10, 1000, 16)]
+    public void Confirmations_are_rare_only_just_after_a_fast_upload(int tookMs, int agoMs, int confirmations)
+    {
+        ChannelTraffic traffic = new(Options);
+        traffic.Uploaded(1 << 20, TimeSpan.FromMilliseconds(tookMs));
+        _time.Advance(TimeSpan.FromMilliseconds(agoMs));
+
+        Assert.Equal(confirmations, Enumerable.Range(0, 16).Count(_ => traffic.AddUploaded(128 << 10)));
+    }
+
     [LinuxFact("Other systems may take the whole request into a socket's buffer.")]
     public async Task An_upload_that_is_cut_short_had_no_effect()
     {
