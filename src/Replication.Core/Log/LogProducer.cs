@@ -16,6 +16,9 @@ public sealed class LogProducer : IAsyncDisposable
     // A batch that is not full follows one in flight only after this long, so that a nearby log gets large batches.
     private static readonly TimeSpan BatchSpacing = TimeSpan.FromMilliseconds(10);
 
+    // Or from this size, so that the client, the leader and the disks work at the same time.
+    private const int EarlyBatchBytes = 256 << 10;
+
     private static readonly SendOutcome Unknown =
         new(new() { Outcome = WriteOutcome.Indeterminate, Detail = "the outcome of an earlier batch is unknown" });
 
@@ -336,7 +339,8 @@ public sealed class LogProducer : IAsyncDisposable
     }
 
     private bool IsReady(int index, long now) => index < _queued.Count - 1
-        || (index < _queued.Count && _time.GetElapsedTime(_sentAt, now) >= BatchSpacing);
+        || (index < _queued.Count
+            && (_last!.Bytes >= EarlyBatchBytes || _time.GetElapsedTime(_sentAt, now) >= BatchSpacing));
 
     private (PendingBatch? Batch, Task? Ready) TakeEarly(int index, long maxBytes)
     {
