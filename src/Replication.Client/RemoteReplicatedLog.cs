@@ -4,6 +4,7 @@ using Replication.Grpc.Api.V1;
 using Replication.Grpc.Remote;
 using Replication.Invoking;
 using Replication.Log.Producing.Shell;
+using Replication.Primitives;
 
 namespace Replication;
 
@@ -56,16 +57,18 @@ public sealed class RemoteReplicatedLog : IReplicatedLog, IOwnedLog
                 $"The record has {record.Length} bytes; {SizeLimits.OfValue("record", record.Length, limit: null)}");
         }
 
+        Memory<byte> copy = PooledBuffer.Rent(record.Length);
+        record.CopyTo(copy);
         LogAppendRequest message = new()
         {
             Group = Name,
-            Value = ApiConversions.Copy(record),
+            Value = ApiConversions.Wrap(copy),
             Request = request.ToApi(),
             Acknowledgement = _acknowledgement,
             GeoLink = _link,
             Fallback = _durability?.Fallback,
         };
-        return _calls.WriteAsync(LogMethods.Append, message, cancellationToken);
+        return _calls.WriteAsync(LogMethods.Append, message, copy, cancellationToken);
     }
 
     /// <inheritdoc/>
@@ -105,7 +108,7 @@ public sealed class RemoteReplicatedLog : IReplicatedLog, IOwnedLog
             GeoLink = _link,
             Fallback = _durability?.Fallback,
         };
-        return _calls.WriteAsync(LogMethods.Trim, message, cancellationToken);
+        return _calls.WriteAsync(LogMethods.Trim, message, pooled: default, cancellationToken);
     }
 
     /// <inheritdoc/>
@@ -113,11 +116,11 @@ public sealed class RemoteReplicatedLog : IReplicatedLog, IOwnedLog
         IReadOnlyList<LogMessage> records, LogAppendCondition condition = default, RequestId request = default,
         CancellationToken cancellationToken = default)
     {
-        _ = LogArguments.CheckBatch(records, condition, maxRecordBytes: null);
+        (int bytes, _) = LogArguments.CheckBatch(records, condition, maxRecordBytes: null);
         LogAppendBatchRequest message = new()
         {
             Group = Name,
-            Records = { records.Map(record => record.ToApi()) },
+            Records = { Capacity = records.Count },
             Request = request.ToApi(),
             Durability = _durability,
             Chained = condition.IsChained,
@@ -132,7 +135,18 @@ public sealed class RemoteReplicatedLog : IReplicatedLog, IOwnedLog
             message.ExpectedHistoryId = historyId;
         }
 
-        return _calls.WriteAsync(LogMethods.AppendBatch, message, cancellationToken);
+        // The caller may reuse its buffers before the request is serialized.
+        Memory<byte> copies = PooledBuffer.Rent(bytes);
+        for (int i = 0, at = 0; i < records.Count; i++)
+        {
+            LogMessage record = records[i];
+            Memory<byte> copy = copies.Slice(at, record.Value.Length);
+            record.Value.CopyTo(copy);
+            message.Records.Add(record.ToApi(copy));
+            at += copy.Length;
+        }
+
+        return _calls.WriteAsync(LogMethods.AppendBatch, message, copies, cancellationToken);
     }
 
     /// <inheritdoc/>

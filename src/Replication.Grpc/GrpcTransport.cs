@@ -29,7 +29,7 @@ namespace Replication.Grpc;
 /// get the status Unavailable until <see cref="Serve(ReplicaHost)"/> is called.</remarks>
 public sealed class GrpcTransport
     : ITransport, ILinkTransport, ILinkDirectory, IFallbackTransport, IPlacementPolicy, ILivenessServer,
-    IRoutingTransport, IEnrollingTransport, IRedialingTransport, IPeerOutages
+    IRoutingTransport, IEnrollingTransport, IRedialingTransport, IPeerOutages, IBorrowingTransport
 {
     private readonly GrpcTransportOptions _options;
     private readonly IPeerJudge _judge;

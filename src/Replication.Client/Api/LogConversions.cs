@@ -5,9 +5,9 @@ namespace Replication.Grpc.Api;
 /// <summary>Converts between the types of a log and their messages. The log validates the values.</summary>
 internal static class LogConversions
 {
-    /// <summary>Copies a record, because its owner may reuse the buffer and the headers.</summary>
-    public static LogBatchItem ToApi(this LogMessage record) =>
-        new() { Value = ApiConversions.Copy(record.Value), Headers = HeadersOf(record.Headers) };
+    /// <summary>Converts a record, given a copy of its value that does not change. It copies the headers.</summary>
+    public static LogBatchItem ToApi(this LogMessage record, ReadOnlyMemory<byte> value) =>
+        new() { Value = ApiConversions.Wrap(value), Headers = HeadersOf(record.Headers) };
 
     public static LogMessage ToLog(this LogBatchItem item) => new(item.Value.Memory, item.Headers?.Entries);
 

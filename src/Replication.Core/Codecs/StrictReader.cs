@@ -154,6 +154,16 @@ internal ref struct StrictReader
         return bytes;
     }
 
+    /// <summary>Copies a binary value into memory of its length, which a function provides.</summary>
+    public Memory<byte> ReadBytesInto<TState>(Func<int, TState, Memory<byte>> allocate, TState state)
+    {
+        int length = ReadBinHeader();
+        Memory<byte> bytes = length == 0 ? default : allocate(length, state);
+        CopyTo(bytes.Span);
+        Advance(length);
+        return bytes;
+    }
+
     /// <summary>Skips a binary value and returns the length of its content.</summary>
     public int SkipBytes()
     {
@@ -190,14 +200,18 @@ internal ref struct StrictReader
     private readonly byte[] Copy(int length)
     {
         byte[] bytes = GC.AllocateUninitializedArray<byte>(length);
-        int first = Math.Min(length, _unread.Length);
-        _unread[..first].CopyTo(bytes);
-        if (length > first)
-        {
-            _later.Slice(0, length - first).CopyTo(bytes.AsSpan(first));
-        }
-
+        CopyTo(bytes);
         return bytes;
+    }
+
+    private readonly void CopyTo(Span<byte> bytes)
+    {
+        int first = Math.Min(bytes.Length, _unread.Length);
+        _unread[..first].CopyTo(bytes);
+        if (bytes.Length > first)
+        {
+            _later.Slice(0, bytes.Length - first).CopyTo(bytes[first..]);
+        }
     }
 
     private void Advance(int count)

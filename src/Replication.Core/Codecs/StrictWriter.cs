@@ -60,6 +60,21 @@ internal ref struct StrictWriter(IBufferWriter<byte> output)
         Advance(size);
     }
 
+    /// <summary>Writes a binary value that stays unchanged until the output is sent.</summary>
+    public void WriteLent(ReadOnlyMemory<byte> bytes)
+    {
+        if (bytes.Length >= IGatheringWriter.MinBytes && output is IGatheringWriter gathering)
+        {
+            WriteBinHeader(bytes.Length);
+            Flush();
+            gathering.Gather(bytes);
+        }
+        else
+        {
+            Write(bytes.Span);
+        }
+    }
+
     /// <summary>Writes a binary value, or nil for null.</summary>
     public void Write(byte[]? bytes)
     {

@@ -68,6 +68,7 @@ internal sealed class CallForwarder(
         async Task ForwardAsync(NodeChannel channel, CallLimits limits)
         {
             using System.Diagnostics.Activity? span = ServerTracing.StartServer(context);
+            (request as LogAppendBatchRequest)?.Decode();
             for (Task? room = UnaryResponses.PrepareAsync(request, context); room is not null;)
             {
                 await room.ConfigureAwait(false);

@@ -71,6 +71,7 @@ internal sealed class PeerConnection : IDisposable
     public async Task SendAllAsync(Action lost, CancellationToken stopping)
     {
         using PooledWriter frames = new();
+        List<PeerMessage> sending = [];
         using CancellationTokenRegistration stop = stopping.Register(_queue.AskForLife);
         while (await _queue.WaitAsync().ConfigureAwait(false))
         {
@@ -83,17 +84,27 @@ internal sealed class PeerConnection : IDisposable
             // Everything that came while the last write ran leaves in one.
             while (frames.Count < WriteBytesAim && _queue.TryTake(out PeerMessage? message))
             {
-                int start = frames.BeginFrame();
+                (int, int) start = frames.BeginFrame();
                 if (message is not null)
                 {
                     PeerMessageCodec.Write(message, frames);
+                    sending.Add(message);
                 }
 
                 frames.EndFrame(start);
             }
 
-            await _stream.WriteAsync(frames.Written, stopping).ConfigureAwait(false);
+            for (int part = 0; part < frames.Parts; part++)
+            {
+                if (frames[part] is { IsEmpty: false } bytes)
+                {
+                    await _stream.WriteAsync(bytes, stopping).ConfigureAwait(false);
+                }
+            }
+
             frames.Clear();
+            sending.ForEach(static sent => sent.Release());
+            sending.Clear();
         }
 
         _hasSentAll = true;

@@ -30,6 +30,10 @@ internal sealed class PeerListener(PeerListenerSettings settings)
 
     private static readonly TimeSpan BacklogPause = TimeSpan.FromMilliseconds(2);
 
+    // Any other handler may keep a message without retaining it.
+    private readonly Func<GroupId, int>? _minPooledBytes =
+        settings.Handler is IPacedHandler paced ? paced.MinPooledBytesOf : null;
+
     /// <summary>Serves a connection if a peer dialled it; leaves it to the next otherwise, its bytes unread.</summary>
     public async Task RunAsync(ConnectionContext connection, ConnectionDelegate next, CancellationToken stopping)
     {
@@ -163,9 +167,10 @@ internal sealed class PeerListener(PeerListenerSettings settings)
                 continue;
             }
 
-            PeerMessage message = PeerMessageCodec.Read(bytes);
+            PeerMessage message = PeerMessageCodec.Read(bytes, _minPooledBytes);
             ThrowIfForged(message, from);
             settings.Handler.Received(from, message);
+            message.Release();
         }
 
         return isAsked;

@@ -61,6 +61,7 @@ internal sealed class PeerQueue(PeerStream stream, int messagesMax, long bytesMa
 
             if (TryCount(message))
             {
+                message.Retain();
                 added[count++] = message;
             }
             else
@@ -95,7 +96,7 @@ internal sealed class PeerQueue(PeerStream stream, int messagesMax, long bytesMa
     /// <summary>Has the peer asked for a sign of life.</summary>
     public void AskForLife() => _channel.Writer.TryWrite([]);
 
-    /// <summary>Takes the next message off.</summary>
+    /// <summary>Takes the next message off. The caller releases it.</summary>
     /// <param name="message">The message; null to ask for a sign of life.</param>
     /// <returns>False if nothing waits.</returns>
     public bool TryTake(out PeerMessage? message)

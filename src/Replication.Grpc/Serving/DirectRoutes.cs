@@ -11,17 +11,17 @@ using Replication.Grpc.Api.V1;
 
 namespace Replication.Grpc.Serving;
 
-/// <summary>Serves key-value calls without route matching and grpc-dotnet's interceptor pipeline, which are a
-/// large part of their cost. They pass through the same <see cref="CallInterceptor"/>.</summary>
+/// <summary>Serves key-value and log calls without route matching and grpc-dotnet's interceptor pipeline, which
+/// are a large part of their cost. They pass through the same <see cref="CallInterceptor"/>.</summary>
 internal sealed class DirectRoutes
     : IEndpointRouteBuilder, IServiceMethodProvider<DirectRoutes>, IGrpcServiceActivator<DirectRoutes>
 {
-    private readonly KeyValue.KeyValueBase _service;
+    private readonly IEnumerable<object> _services;
     private readonly CallInterceptor _interceptor;
 
-    private DirectRoutes(KeyValue.KeyValueBase service, IServiceProvider server, Action<GrpcServiceOptions> configure)
+    private DirectRoutes(IEnumerable<object> services, IServiceProvider server, Action<GrpcServiceOptions> configure)
     {
-        (_service, _interceptor) = (service, server.GetRequiredService<CallInterceptor>());
+        (_services, _interceptor) = (services, server.GetRequiredService<CallInterceptor>());
 
         // A service cannot opt out of its container's interceptors.
         ServiceProvider = new ServiceCollection()
@@ -35,12 +35,12 @@ internal sealed class DirectRoutes
 
     public ICollection<EndpointDataSource> DataSources { get; } = [];
 
-    /// <summary>Puts a service's unary methods in front of the pipeline that serves all other requests.</summary>
+    /// <summary>Puts the methods of those two services in front of the pipeline that serves all other requests.</summary>
     public static RequestDelegate Before(
-        RequestDelegate others, KeyValue.KeyValueBase service, IServiceProvider server,
+        RequestDelegate others, IEnumerable<object> services, IServiceProvider server,
         Action<GrpcServiceOptions> configure)
     {
-        DirectRoutes routes = new(service, server, configure);
+        DirectRoutes routes = new(services, server, configure);
         routes.MapGrpcService<DirectRoutes>();
         FrozenDictionary<string, RequestDelegate> handlers = routes.DataSources.SelectMany(source => source.Endpoints)
             .Select(endpoint => (Call: endpoint.Metadata.GetMetadata<GrpcMethodMetadata>(), endpoint.RequestDelegate))
@@ -58,8 +58,12 @@ internal sealed class DirectRoutes
 
     public IApplicationBuilder CreateApplicationBuilder() => new ApplicationBuilder(ServiceProvider);
 
-    public void OnServiceMethodDiscovery(ServiceMethodProviderContext<DirectRoutes> context) =>
-        KeyValue.BindService(new UnaryBinder(context, _interceptor), _service);
+    public void OnServiceMethodDiscovery(ServiceMethodProviderContext<DirectRoutes> context)
+    {
+        UnaryBinder binder = new(context, _interceptor);
+        _services.OfType<KeyValue.KeyValueBase>().ToList().ForEach(store => KeyValue.BindService(binder, store));
+        _services.OfType<Api.V1.Log.LogBase>().ToList().ForEach(log => Api.V1.Log.BindService(binder, log));
+    }
 
     public GrpcActivatorHandle<DirectRoutes> Create(IServiceProvider serviceProvider) => new(this, false, null);
 
@@ -71,12 +75,12 @@ internal sealed class DirectRoutes
         public override void AddMethod<TRequest, TResponse>(
             Method<TRequest, TResponse> method, UnaryServerMethod<TRequest, TResponse>? handler) =>
             methods.AddUnaryMethod(
-                WithEncodedItems(method), [], (_, request, call) => interceptor.UnaryAsync(request, call, handler!));
+                WithOwnCodec(method), [], (_, request, call) => interceptor.UnaryAsync(request, call, handler!));
 
         public override void AddMethod<TRequest, TResponse>(
             Method<TRequest, TResponse> method, ServerStreamingServerMethod<TRequest, TResponse>? handler) =>
             methods.AddServerStreamingMethod(
-                WithEncodedItems(method), [],
+                WithOwnCodec(method), [],
                 (_, request, pages, call) => interceptor.ServerStreamingServerHandler(request, pages, call, handler!));
 
         public override void AddMethod<TRequest, TResponse>(
@@ -85,19 +89,27 @@ internal sealed class DirectRoutes
             // Pipelines take the ordinary route.
         }
 
-        private static Method<TRequest, TResponse> WithEncodedItems<TRequest, TResponse>(
+        private static Method<TRequest, TResponse> WithOwnCodec<TRequest, TResponse>(
             Method<TRequest, TResponse> method)
         {
-            if (method.ResponseMarshaller is not Marshaller<ScanResponse> generated)
+            object request = method.RequestMarshaller switch
             {
-                return method;
-            }
-
-            object pages = new Marshaller<ScanResponse>(
-                static (page, context) => ListSerializer.Write(page, page.Encoded, context),
-                generated.ContextualDeserializer);
+                Marshaller<LogAppendRequest> generated => new Marshaller<LogAppendRequest>(
+                    generated.ContextualSerializer,
+                    static context => AppendParser.ParseSingle(context.PayloadAsReadOnlySequence())),
+                Marshaller<LogAppendBatchRequest> generated => new Marshaller<LogAppendBatchRequest>(
+                    generated.ContextualSerializer,
+                    static context => AppendParser.ParseBatch(context.PayloadAsReadOnlySequence())),
+                var generated => generated,
+            };
+            object response = method.ResponseMarshaller is Marshaller<ScanResponse> pages
+                ? new Marshaller<ScanResponse>(
+                    static (page, context) => ListSerializer.Write(page, page.Encoded, context),
+                    pages.ContextualDeserializer)
+                : method.ResponseMarshaller;
             return new(
-                method.Type, method.ServiceName, method.Name, method.RequestMarshaller, (Marshaller<TResponse>)pages);
+                method.Type, method.ServiceName, method.Name, (Marshaller<TRequest>)request,
+                (Marshaller<TResponse>)response);
         }
     }
 }

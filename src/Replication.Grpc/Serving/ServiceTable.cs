@@ -62,8 +62,9 @@ internal sealed class ServiceTable
             }
         });
         RequestDelegate routed = pipeline.Build();
-        var store = _services.Select(each => each.Instance).OfType<KeyValue.KeyValueBase>().FirstOrDefault();
-        routed = store is null ? routed : DirectRoutes.Before(routed, store, container, Configure);
+        object[] direct =
+            [.. _services.Select(each => each.Instance).Where(each => each is KeyValue.KeyValueBase or LogService)];
+        routed = direct is [] ? routed : DirectRoutes.Before(routed, direct, container, Configure);
         return new(routed, container, new(KnownServices()));
     }
 

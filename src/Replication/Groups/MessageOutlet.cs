@@ -58,6 +58,7 @@ internal sealed class MessageOutlet
             OutgoingMessage message = output.MessagesAfterPersist[i];
             if (Fill(message) is { } filled)
             {
+                filled.Retain();
                 _held.Enqueue(new Held(filled, message.To, output.PersistSequence));
             }
         }
@@ -84,6 +85,8 @@ internal sealed class MessageOutlet
             {
                 _messages.Send(held.Receiver, held.Message);
             }
+
+            held.Message.Release();
         }
     }
 

@@ -55,7 +55,7 @@ internal sealed class ReplicaGroup : IDisposable
         _board = new StatusBoard { Name = origin.Name, CommitRule = origin.Config.CommitRule };
         Slot = new GroupSlot(this, origin.Background ?? turn.Background);
         _log = new GroupLog(origin.Recovered, read, settings.EntryCacheBytesMax);
-        _machine = origin.Machine;
+        (_machine, MinPooledBytes) = (origin.Machine, origin.Engine?.Payloads?.MinPooledBytes ?? int.MaxValue);
         _isIsolated = origin.Record is { IsSeeded: true, IsPlaced: false, Freed.Count: 0 }
             && origin.Recovered.LastId == LogId.Zero;
         _applier = GroupApplier.Open(origin, settings, turn.Home);
@@ -128,6 +128,9 @@ internal sealed class ReplicaGroup : IDisposable
     /// <summary>Gets or sets whether the replica ignores its peers, because it does not know yet that they have the
     /// same first members; see <see cref="FoundCommand"/>. Thread-safe.</summary>
     public bool IsIsolated { get => _isIsolated; set => _isIsolated = value; }
+
+    /// <summary>Gets the size from which its entries may be in pooled buffers. Only a log's are.</summary>
+    public int MinPooledBytes { get; }
 
     public GroupSlot Slot { get; }
 
@@ -277,6 +280,7 @@ internal sealed class ReplicaGroup : IDisposable
         Instant dutiesAt = IsDamaged ? Instant.Never : _duties?.Run(this, _turn) ?? Instant.Never;
         dutiesAt = Instant.Min(dutiesAt, Proposals.RecordExpiry.Run(this, _applier.Worker.Usage.RecentWriteBytes));
         ReleaseUnusedMemory();
+        _outlet.Forget();
         Publish();
         Deadline = Instant.Min(Instant.Min(_coreDeadline, dutiesAt), Instant.Min(Proposals.Deadline, Reads.Deadline));
         Deadline = Instant.Min(Deadline, Presence?.Deadline ?? Instant.Never);

@@ -6,6 +6,7 @@ using Replication.Log.Producing.Shell;
 using Replication.Log.Shell;
 using Replication.Sessions;
 using Replication.StateMachines;
+using Replication.Storage.Engine;
 
 namespace Replication;
 
@@ -22,6 +23,7 @@ public sealed class ReplicatedLog : IReplicatedLog, IOwnedLog
     private readonly LogPages _pages;
     private readonly PublishSignal _published = new();
     private readonly int _recordBytesMax;
+    private readonly int _minPooledBytes;
     private readonly TimeSpan _sessionTimeout;
     private readonly LogWriter _writer;
     private readonly LogInspector _inspector;
@@ -45,6 +47,7 @@ public sealed class ReplicatedLog : IReplicatedLog, IOwnedLog
         _group = group;
         _pages = new LogPages(group.Name, machine.Engine);
         _recordBytesMax = recordBytesMax;
+        _minPooledBytes = (machine.Engine as LsmEngine)?.Payloads?.MinPooledBytes ?? int.MaxValue;
         _sessionTimeout = GroupSessions.CheckedTimeout(sessionTimeout);
         _writer = new LogWriter(group, machine, links);
         _inspector = new LogInspector(group, machine, links);
@@ -105,8 +108,9 @@ public sealed class ReplicatedLog : IReplicatedLog, IOwnedLog
     {
         CheckRecord(record);
         CommandEnvelope envelope = GroupSessions.EnvelopeOf(request);
-        byte[] payload =
-            LogCommandCodec.AppendPayload(envelope, record.Span, _buffer ??= new ExactBufferWriter());
+        ReadOnlyMemory<byte> payload = record.Length >= _minPooledBytes
+            ? LogCommandCodec.PooledAppendPayload(envelope, record.Span)
+            : LogCommandCodec.AppendPayload(envelope, record.Span, _buffer ??= new ExactBufferWriter());
         return WriteAsync("append", payload, request.Stamp, isBatch: false, cancellationToken);
     }
 
@@ -158,7 +162,7 @@ public sealed class ReplicatedLog : IReplicatedLog, IOwnedLog
     {
         bool isChained = condition.IsChained && !request.IsNone;
         var envelope = GroupSessions.EnvelopeOf(request) with { IsChained = isChained };
-        byte[] payload = LogBatch.ToPayload(envelope, records, condition, _recordBytesMax, _buffer ??= new());
+        var payload = LogBatch.ToPayload(envelope, records, condition, _recordBytesMax, _minPooledBytes);
         return isChained
             ? WriteChainedAsync(payload, request, cancellationToken)
             : WriteAsync("append", payload, request.Stamp, isBatch: true, cancellationToken);
@@ -238,8 +242,14 @@ public sealed class ReplicatedLog : IReplicatedLog, IOwnedLog
 
     internal void WakeSubscriptions() => _published.Raise();
 
-    internal void CheckBatch(IReadOnlyList<LogMessage> records, LogAppendCondition condition) =>
-        LogArguments.CheckBatch(records, condition, _recordBytesMax);
+    internal void CheckBatch(IReadOnlyList<LogMessage> records, LogAppendCondition condition)
+    {
+        LogArguments.CheckCondition(condition);
+        if ((records as EncodedBatch)?.IsWithin(_recordBytesMax) != true)
+        {
+            LogArguments.CheckBatch(records, condition, _recordBytesMax);
+        }
+    }
 
     internal void CheckRecord(ReadOnlyMemory<byte> record) => LogArguments.CheckRecord(record, _recordBytesMax);
 
@@ -345,14 +355,15 @@ public sealed class ReplicatedLog : IReplicatedLog, IOwnedLog
     }
 
     private ValueTask<LogAppendResult> WriteAsync(
-        string operation, byte[] payload, WriteStamp? stamp, bool isBatch, CancellationToken token) => Requests.Run(
+        string operation, ReadOnlyMemory<byte> payload, WriteStamp? stamp, bool isBatch, CancellationToken token) =>
+        Requests.Run(
             operation, RequestTags.Of(_durability), (log: this, payload, stamp, isBatch, token),
             static call => call.log._writer.WriteAsync(
                 call.payload, call.stamp, call.isBatch, call.log._durability, call.token),
             static result => RequestTags.Of(result.Outcome));
 
     private async ValueTask<LogAppendResult> WriteChainedAsync(
-        byte[] payload, RequestId request, CancellationToken token)
+        ReadOnlyMemory<byte> payload, RequestId request, CancellationToken token)
     {
         await _writer.Chains.WaitForTurnAsync(request, token).ConfigureAwait(false);
         ValueTask<LogAppendResult> write = WriteAsync("append", payload, request.Stamp, isBatch: true, token);

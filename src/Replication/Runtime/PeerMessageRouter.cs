@@ -47,6 +47,8 @@ internal sealed class PeerMessageRouter(
 
     public bool IsFull => executors[0].Executor.Turn.Memory.Received.IsFull;
 
+    public int MinPooledBytesOf(GroupId group) => places.GetValueOrDefault(group)?.Group.MinPooledBytes ?? int.MaxValue;
+
     /// <summary>Drops all further messages.</summary>
     public void Disconnect() => _isDisconnected = true;
 

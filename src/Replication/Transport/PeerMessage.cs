@@ -22,12 +22,23 @@ public abstract class PeerMessage
 
     /// <summary>Gets about how many bytes it takes on the wire.</summary>
     public abstract int SizeBytes { get; }
+
+    /// <summary>Retains its pooled buffers, for a user that keeps it beyond the current call.</summary>
+    internal virtual void Retain()
+    {
+    }
+
+    /// <summary>Releases its pooled buffers.</summary>
+    internal virtual void Release()
+    {
+    }
 }
 
 /// <summary>A message of the Raft core, with the payloads of its entries if it is an AppendEntries.</summary>
 internal sealed class RaftPeerMessage : PeerMessage
 {
     private readonly LogEntry[] _entries;
+    private readonly bool _isPooled;
 
     /// <summary>Creates a message.</summary>
     /// <param name="group">The group.</param>
@@ -43,6 +54,7 @@ internal sealed class RaftPeerMessage : PeerMessage
         {
             size += entry.Payload.Length + 24;
             HasCommands |= entry.Kind is EntryKind.Command or EntryKind.CommandWithheld;
+            _isPooled |= PooledBuffer.IsPooled(entry.Payload);
         }
 
         SizeBytes = size;
@@ -67,6 +79,24 @@ internal sealed class RaftPeerMessage : PeerMessage
 
     /// <summary>Gets the entries without copies of them.</summary>
     internal ReadOnlySpan<LogEntry> EntrySpan => _entries;
+
+    private ReadOnlySpan<LogEntry> Pooled => _isPooled ? _entries : [];
+
+    internal override void Retain()
+    {
+        foreach (ref readonly LogEntry entry in Pooled)
+        {
+            PooledBuffer.Retain(entry.Payload);
+        }
+    }
+
+    internal override void Release()
+    {
+        foreach (ref readonly LogEntry entry in Pooled)
+        {
+            PooledBuffer.Release(entry.Payload);
+        }
+    }
 }
 
 /// <summary>A proposal made at a follower, on its way to the leader.</summary>
@@ -110,6 +140,10 @@ internal sealed class ForwardedProposal : PeerMessage
 
     /// <inheritdoc/>
     public override int SizeBytes => Command.Length + 32 + (TraceParent?.Length ?? 0);
+
+    internal override void Retain() => PooledBuffer.Retain(Command);
+
+    internal override void Release() => PooledBuffer.Release(Command);
 }
 
 /// <summary>The answer to a forwarded proposal.</summary>

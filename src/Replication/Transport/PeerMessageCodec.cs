@@ -30,12 +30,17 @@ public static class PeerMessageCodec
     /// <param name="source">Exactly one message. Payloads are copied out of it.</param>
     /// <returns>The message.</returns>
     /// <exception cref="MalformedMessageException">The bytes are not a message of a supported version.</exception>
-    public static PeerMessage Read(ReadOnlySequence<byte> source)
+    public static PeerMessage Read(ReadOnlySequence<byte> source) => Read(source, minPooledBytes: null);
+
+    /// <summary>Decodes a message that the caller releases.</summary>
+    /// <param name="source">Exactly one message.</param>
+    /// <param name="minPooledBytes">Gets the size from which a group takes entries in pooled buffers.</param>
+    internal static PeerMessage Read(ReadOnlySequence<byte> source, Func<GroupId, int>? minPooledBytes)
     {
         try
         {
             var reader = new StrictReader(source);
-            PeerMessage message = PeerMessageForm.Read(ref reader);
+            PeerMessage message = PeerMessageForm.Read(ref reader, minPooledBytes);
             if (!reader.End)
             {
                 throw new MalformedMessageException(

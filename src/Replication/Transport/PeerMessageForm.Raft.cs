@@ -137,18 +137,19 @@ internal static partial class PeerMessageForm
             writer.Write(entry.Id.Term.Value);
             writer.Write((byte)entry.Kind);
             writer.Write(entry.Timestamp.Value);
-            writer.Write(entry.Payload.Span);
+            writer.WriteLent(entry.Payload);
         }
     }
 
-    private static RaftPeerMessage ReadRaft(ref StrictReader reader, PeerMessageKind kind, GroupId group)
+    private static RaftPeerMessage ReadRaft(
+        ref StrictReader reader, PeerMessageKind kind, GroupId group, int minPooledBytes = int.MaxValue)
     {
         NodeId from = ReadNode(ref reader);
         NodeId to = ReadNode(ref reader);
         Term term = ReadTerm(ref reader);
         if (kind == PeerMessageKind.AppendEntries)
         {
-            return ReadAppendEntries(ref reader, group, from, to, term);
+            return ReadAppendEntries(ref reader, group, from, to, term, minPooledBytes);
         }
 
         // Initializers run in the order written, which is the order of the fields.
@@ -201,7 +202,7 @@ internal static partial class PeerMessageForm
     }
 
     private static RaftPeerMessage ReadAppendEntries(
-        ref StrictReader reader, GroupId group, NodeId from, NodeId to, Term term)
+        ref StrictReader reader, GroupId group, NodeId from, NodeId to, Term term, int minPooledBytes)
     {
         LogId previous = ReadId(ref reader);
         LogIndex last = ReadIndex(ref reader);
@@ -216,7 +217,7 @@ internal static partial class PeerMessageForm
                 $"AppendEntries after {previous} ends at {last}, but carries {count} entries.");
         }
 
-        LogEntry[] entries = ReadEntries(ref reader, previous.Index, count);
+        LogEntry[] entries = ReadEntries(ref reader, previous.Index, count, minPooledBytes);
         var headers = new EntryHeader[entries.Length];
         for (int i = 0; i < entries.Length; i++)
         {
@@ -237,7 +238,7 @@ internal static partial class PeerMessageForm
         return new RaftPeerMessage(group, message, entries);
     }
 
-    private static LogEntry[] ReadEntries(ref StrictReader reader, LogIndex previous, int count)
+    private static LogEntry[] ReadEntries(ref StrictReader reader, LogIndex previous, int count, int minPooledBytes)
     {
         if (count == 0)
         {
@@ -268,12 +269,16 @@ internal static partial class PeerMessageForm
                 throw new MalformedMessageException($"Entry kind {(byte)kind} is unknown.");
             }
 
-            // Each payload has an array of its own: a state machine may keep it, and what it keeps holds no other.
             HybridTimestamp timestamp = ReadTimestamp(ref reader);
-            entries[i] = new LogEntry(
-                new LogId(term, previous + (i + 1)), kind, timestamp, reader.ReadBytesArray());
+            int pooledFrom = kind == EntryKind.Command ? minPooledBytes : int.MaxValue;
+            Memory<byte> payload = reader.ReadBytesInto(AllocatePayload, pooledFrom);
+            entries[i] = new LogEntry(new LogId(term, previous + (i + 1)), kind, timestamp, payload);
         }
 
         return entries;
     }
+
+    // Each payload has memory of its own: a state machine may keep it, and what it keeps holds no other.
+    private static Memory<byte> AllocatePayload(int length, int pooledFrom) =>
+        length >= pooledFrom ? PooledBuffer.Rent(length) : GC.AllocateUninitializedArray<byte>(length);
 }

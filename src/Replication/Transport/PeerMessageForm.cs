@@ -67,7 +67,7 @@ internal static partial class PeerMessageForm
         }
     }
 
-    public static PeerMessage Read(ref StrictReader reader)
+    public static PeerMessage Read(ref StrictReader reader, Func<GroupId, int>? minPooledBytes = null)
     {
         int fields = reader.ReadArrayHeader();
         var kind = (PeerMessageKind)reader.ReadByte();
@@ -75,6 +75,8 @@ internal static partial class PeerMessageForm
         var group = new GroupId(reader.ReadInt64());
         switch (kind)
         {
+            case PeerMessageKind.AppendEntries:
+                return ReadRaft(ref reader, kind, group, minPooledBytes?.Invoke(group) ?? int.MaxValue);
             case PeerMessageKind.ForwardedProposal or PeerMessageKind.TracedProposal:
                 long requestId = reader.ReadInt64();
                 Term term = ReadTerm(ref reader);
@@ -187,7 +189,7 @@ internal static partial class PeerMessageForm
         WriteHead(ref writer, kind, proposal.Group, fields);
         writer.Write(proposal.RequestId);
         writer.Write(proposal.Term.Value);
-        writer.Write(proposal.Command.Span);
+        writer.WriteLent(proposal.Command);
         WriteRule(ref writer, proposal.Acknowledgement);
         if (proposal.TraceParent is { } parent)
         {

@@ -45,4 +45,8 @@ internal sealed class RepairEntries(RaftPeerMessage append) : PeerMessage(append
     public override bool IsBulk => true;
 
     public override int SizeBytes => append.SizeBytes + 16;
+
+    internal override void Retain() => append.Retain();
+
+    internal override void Release() => append.Release();
 }

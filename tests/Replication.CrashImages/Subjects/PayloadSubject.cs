@@ -52,7 +52,7 @@ internal sealed class PayloadSubject(Func<IFileSystem, IFileSystem>? wrap = null
             _log = WriteAheadLog.Open(new SegmentRecordLogFactory(), files, options);
             _engine = (LsmEngine)new LsmEngineFactory(TableSizes.Tiny with { TableBytes = 1 << 16, InlineBytes = 0 })
                 .Open(files, new SegmentRecordLogFactory(), DirectoryLayout.StateOf(Group), new());
-            _engine.Payloads = new(_engine.Store.Folder, _ => [Record]);
+            _engine.Payloads = new(_engine.Store.Folder, (_, _) => [Record]);
             RecoveredGroup found = _log.Recovered.GetValueOrDefault(Group) ?? new();
             found.CheckFits("payloads", _engine.CheckpointId);
             (_base, _term) = (found.Base, found.LastId.Term.Next());

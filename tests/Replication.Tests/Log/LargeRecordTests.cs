@@ -2,7 +2,10 @@ using System.IO.Compression;
 using Replication.Cluster.Levels;
 using Replication.Groups.Shell;
 using Replication.Hosting;
+using Replication.Log.Machine;
 using Replication.Salvage;
+using Replication.Storage.Engine;
+using Replication.Storage.Engine.Snapshots;
 using Replication.Storage.Identity;
 using Replication.Storage.Manifests;
 using Replication.Storage.Payloads;
@@ -63,6 +66,41 @@ public sealed class LargeRecordTests : IAsyncDisposable
 
         Assert.InRange(Assert.Single(ManifestOf(1).ValueFiles).Info.Length, 1, RecordBytes);
         Assert.Equal(Batch, await LogOf(1).ReadAsync(1).CountAsync(record => record.Value.Length == RecordBytes));
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task Records_of_1_KiB_are_written_once_unless_they_compress_together(bool areAlike)
+    {
+        await StartAsync(nodes: 1);
+        byte[][] values = [.. Enumerable.Range(0, 900).Select(number => Marker.Value(1024, areAlike ? 0 : number))];
+        await LogOf(1).AppendBatchAsync([.. values.Select(value => new LogMessage(value))]);
+        await CheckpointAsync(1);
+
+        Assert.Equal(areAlike ? 0 : 1, ManifestOf(1).ValueFiles.Length);
+        Assert.InRange(ManifestOf(1).Trees.SelectMany(tree => tree.Segments).Sum(file => file.Info.Length), 1, 400_000);
+        Assert.Equal(values, await LogOf(1).ReadAsync(1).Select(record => record.Value.ToArray()).ToArrayAsync());
+    }
+
+    [Fact]
+    public async Task A_snapshot_keeps_the_pooled_entries_of_its_records_beyond_their_checkpoint()
+    {
+        await StartAsync(nodes: 1);
+        await AppendAsync(batches: 2);
+        IKeyValueSnapshot snapshot = ClientOf(_cluster[1]).Repair!.Engine.CaptureSnapshot();
+        ReadOnlyMemory<byte> lent = ((EngineSnapshot)snapshot)
+            .Find(KeySpace.User, LogKeys.OfRecord(1))!.Value.Stored;
+
+        await CheckpointAsync(1);
+        await AppendAsync(batches: 2);
+        await CheckpointAsync(1);
+
+        Assert.Equal(
+            Enumerable.Range(0, 2 * Batch).Select(number => Marker.Value(RecordBytes, number)),
+            snapshot.Scan(LogKeys.OfRecord(1), default).Select(record => record.Value.ToArray()));
+        snapshot.Dispose();
+        await Wait.UntilAsync(() => Record.Exception(lent.ToArray) is InvalidOperationException);
     }
 
     [Fact]

@@ -44,7 +44,7 @@ public sealed class StreamCodecTests
         Encode(records);
 
         long before = GC.GetAllocatedBytesForCurrentThread();
-        int bytes = Encode(records).Length;
+        int bytes = LogBatch.ToPayload(CommandEnvelope.ForCommand(default), records, default, 1 << 20).Length;
 
         Assert.InRange(GC.GetAllocatedBytesForCurrentThread() - before - bytes, 0, 10 * records.Length);
     }
@@ -85,7 +85,8 @@ public sealed class StreamCodecTests
     }
 
     private static byte[] Encode(LogMessage[] records, LogAppendCondition condition = default) =>
-        LogBatch.ToPayload(CommandEnvelope.ForCommand(default), records, condition, 1 << 20, new());
+        StampHeader.SkipBlank(LogBatch.ToPayload(CommandEnvelope.ForCommand(default), records, condition, 1 << 20))
+            .ToArray();
 
     private byte[] Damage(byte[] bytes, int from)
     {

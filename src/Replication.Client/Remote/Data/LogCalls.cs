@@ -1,5 +1,6 @@
 using Replication.Grpc.Api;
 using Replication.Grpc.Api.V1;
+using Replication.Primitives;
 
 namespace Replication.Grpc.Remote;
 
@@ -37,11 +38,13 @@ internal sealed class LogCalls(string name, RemoteCaller caller, WriteDurability
         throw new WriteFailedException(failed.Outcome, failed.Reason, failed.Detail);
     }
 
-    /// <summary>Appends or trims.</summary>
+    /// <summary>Appends or trims, and then releases the pooled memory of the request.</summary>
     public async ValueTask<LogAppendResult> WriteAsync<TRequest>(
-        IRemoteMethod<TRequest, LogWriteResponse> method, TRequest request, CancellationToken token)
+        IRemoteMethod<TRequest, LogWriteResponse> method, TRequest request, ReadOnlyMemory<byte> pooled,
+        CancellationToken token)
     {
         var result = await caller.CallAsync(method, request, token).ConfigureAwait(false);
+        PooledBuffer.Release(pooled);
         if (result.Response is not { } response)
         {
             return WriteFailure(result, default, token);

@@ -9,6 +9,7 @@ internal static class LogMethods
     public static readonly RemoteMethod<LogAppendRequest, LogWriteResponse> Append =
         new("Log/Append", CallKind.Write, AccessRule.Write, r => r.Group)
         {
+            Pooled = r => r.Value.Memory,
             Id = (r => r.Request, (r, id) => r.Request = id),
             Header = r => r.Header,
         };
@@ -16,6 +17,7 @@ internal static class LogMethods
     public static readonly RemoteMethod<LogAppendBatchRequest, LogWriteResponse> AppendBatch =
         new("Log/AppendBatch", CallKind.Write, AccessRule.Write, r => r.Group)
         {
+            Pooled = r => r.Records is [var first, ..] ? first.Value.Memory : default,
             Id = (r => r.Request, (r, id) => r.Request = id),
             Header = r => r.Header,
         };

@@ -104,6 +104,9 @@ internal sealed class RemoteMethod<TRequest, TResponse>(
     /// <summary>Gets what tells that a response may be too large for the shared stream.</summary>
     public Func<TRequest, bool>? IsLarge { get; init; }
 
+    /// <summary>Gets what finds a part of the pooled buffer that holds a request's data.</summary>
+    public Func<TRequest, ReadOnlyMemory<byte>>? Pooled { get; init; }
+
     public UnaryMethod<TRequest, TResponse> Stub => field ??= (channel, request, options) =>
         channel.Invoker.AsyncUnaryCall(MethodFor(request), null, options, request);
 
@@ -195,22 +198,26 @@ internal sealed class RemoteMethod<TRequest, TResponse>(
     private static bool HasRevision(ReadOptions? options) => options is not null
         && (options.Revision != 0 || options.HistoryId != 0 || options.Fallbacks.Any(f => HasRevision(f.Options)));
 
-    private static Method<TRequest, TResponse> Bind(string route)
+    private Method<TRequest, TResponse> Bind(string route)
     {
         string[] parts = route.Split('/');
         return new(
-            MethodType.Unary, $"{Package}.{parts[0]}", parts[1], MarshallerOf<TRequest>(), MarshallerOf<TResponse>());
+            MethodType.Unary, $"{Package}.{parts[0]}", parts[1], MarshallerOf(Pooled), MarshallerOf<TResponse>(null));
     }
 
-    private static Marshaller<T> MarshallerOf<T>()
+    private static Marshaller<T> MarshallerOf<T>(Func<T, ReadOnlyMemory<byte>>? findPooled)
         where T : IMessage<T>, new()
     {
         MessageParser<T> parser = new(() => new());
         return new(
             (message, context) =>
             {
+                // An attempt that was given up may get here while its call ends, or later. Then it fails.
+                ReadOnlyMemory<byte> pooled = findPooled?.Invoke(message) ?? default;
+                Primitives.PooledBuffer.Retain(pooled);
                 context.SetPayloadLength(message.CalculateSize());
                 message.WriteTo(context.GetBufferWriter());
+                Primitives.PooledBuffer.Release(pooled);
                 context.Complete();
             },
             context => parser.ParseFrom(context.PayloadAsReadOnlySequence()));

@@ -35,12 +35,7 @@ internal static class LogArguments
         IReadOnlyList<LogMessage> records, LogAppendCondition condition, int? maxRecordBytes)
     {
         ArgumentNullException.ThrowIfNull(records);
-        if (condition is { ExpectedPosition: < 1 } or { ExpectedHistoryId: < 0 })
-        {
-            throw new ArgumentOutOfRangeException(
-                nameof(condition), condition, "Positions start at 1, and a history id is not negative.");
-        }
-
+        CheckCondition(condition);
         int count = records.Count;
         if (count == 0 || count > LogLimits.MaxBatchRecords)
         {
@@ -69,6 +64,15 @@ internal static class LogArguments
             ? ((int)bytes, headerCount)
             : throw new ArgumentException(
                 $"The batch has {bytes} bytes; the limit is {LogLimits.MaxBatchBytes}. Split it.", nameof(records));
+    }
+
+    public static void CheckCondition(LogAppendCondition condition)
+    {
+        if (condition is { ExpectedPosition: < 1 } or { ExpectedHistoryId: < 0 })
+        {
+            throw new ArgumentOutOfRangeException(
+                nameof(condition), condition, "Positions start at 1, and a history id is not negative.");
+        }
     }
 
     public static LogRetention CheckRetention(LogRetention retention) => retention switch

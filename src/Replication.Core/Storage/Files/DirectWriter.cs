@@ -1,4 +1,3 @@
-using System.Collections.Concurrent;
 using System.Runtime.InteropServices;
 using System.Runtime.Intrinsics.X86;
 using Microsoft.Win32.SafeHandles;
@@ -14,16 +13,11 @@ internal sealed partial class DirectWriter(SafeFileHandle handle) : IDisposable
     /// <summary>Where a write may begin and end: smaller parts would have the disk read before it writes.</summary>
     public const int PageBytes = 4096;
 
-    private const int StagingBytes = 2 << 20;
-
     // The numbers of Linux on x64.
     private const int WriteOnlyDirect = 0x1 | 0x4000;
     private const int Statx = 332;
     private const int EmptyPath = 0x1000;
     private const uint DirectAlignments = 0x2000;
-
-    // Any thread may step the log's writer, so a buffer for each would add up.
-    private static readonly ConcurrentQueue<Memory<byte>> Idle = new();
 
     /// <summary>Opens an open file again, under whatever name it has by now.</summary>
     /// <returns>Null unless the system says that direct writes of pages work for this file, as Linux does from 6.1 on
@@ -44,18 +38,25 @@ internal sealed partial class DirectWriter(SafeFileHandle handle) : IDisposable
 
     /// <summary>Writes; offset and length are multiples of <see cref="PageBytes"/>.</summary>
     /// <exception cref="IOException">The disk refused.</exception>
-    public void Write(long offset, ReadOnlySpan<byte> source)
+    public unsafe void Write(long offset, ReadOnlySpan<byte> source)
     {
-        Memory<byte> buffer = Idle.TryDequeue(out Memory<byte> idle) ? idle : NewStaging();
-        Span<byte> staging = buffer.Span;
+        fixed (byte* start = source)
+        {
+            if ((nuint)start % StagingBuffer.HugePageBytes == 0)
+            {
+                RandomAccess.Write(handle, source, offset);
+                return;
+            }
+        }
+
+        using StagingBuffer buffer = StagingBuffer.Rent();
+        Span<byte> staging = buffer.Bytes[..StagingBuffer.HugePageBytes];
         for (int at = 0; at < source.Length; at += staging.Length)
         {
             int count = Math.Min(staging.Length, source.Length - at);
             CopyPastCaches(source.Slice(at, count), staging[..count]);
             RandomAccess.Write(handle, staging[..count], offset + at);
         }
-
-        Idle.Enqueue(buffer);
     }
 
     public void Dispose() => handle.Dispose();
@@ -75,15 +76,6 @@ internal sealed partial class DirectWriter(SafeFileHandle handle) : IDisposable
 
         // Such stores keep no order: they are in memory before the disk is told.
         Sse.StoreFence();
-    }
-
-    // Direct I/O needs page-aligned memory.
-    private static Memory<byte> NewStaging()
-    {
-        byte[] memory = GC.AllocateUninitializedArray<byte>(StagingBytes + PageBytes, pinned: true);
-        nint address = Marshal.UnsafeAddrOfPinnedArrayElement(memory, 0);
-        int skipped = (int)(-address & (PageBytes - 1));
-        return memory.AsMemory(skipped, StagingBytes);
     }
 
     // Older C libraries have no function for it.

@@ -3,6 +3,7 @@ using Replication.Grpc.Api.V1;
 using Replication.Grpc.Authorization;
 using Replication.Grpc.Budgeting;
 using Replication.Grpc.Serving;
+using Replication.Primitives;
 using WriteStamp = Replication.Sessions.WriteStamp;
 
 namespace Replication.Grpc.Api;
@@ -16,16 +17,25 @@ internal sealed class LogService(GroupCalls calls, TimeProvider time) : V1.Log.L
 {
     private const double MaxWaitMs = 60_000;
 
-    public override Task<LogWriteResponse> Append(LogAppendRequest request, ServerCallContext context) => WriteAsync(
-        request.Group, request.Request, request.Acknowledgement, request.GeoLink, request.Fallback, context,
-        log => log.CheckRecord(request.Value.Memory),
-        log => log.TryAppendAsync(request.Value.Memory, context.RequestOf(request.Request), context.ShortWorkToken()));
+    public override async Task<LogWriteResponse> Append(LogAppendRequest request, ServerCallContext context)
+    {
+        ReadOnlyMemory<byte> value = request.Value.Memory;
+        LogWriteResponse response = await WriteAsync(
+            request.Group, request.Request, request.Acknowledgement, request.GeoLink, request.Fallback, context,
+            log => log.CheckRecord(value),
+            log => log.TryAppendAsync(value, context.RequestOf(request.Request), context.ShortWorkToken()))
+            .ConfigureAwait(false);
+
+        // After a failure, the request may still be forwarded.
+        PooledBuffer.Release(value);
+        return response;
+    }
 
     public override async Task<LogWriteResponse> AppendBatch(LogAppendBatchRequest request, ServerCallContext context)
     {
         (string group, CancellationToken token) = (request.Group, context.ShortWorkToken());
         ReplicatedLog log = await FindForWriteAsync(group, request.Durability, token).ConfigureAwait(false);
-        LogMessage[] records = request.Records.Map(item => item.ToLog());
+        IReadOnlyList<LogMessage> records = request.Encoded ?? request.Records.Map(item => item.ToLog());
         LogAppendCondition condition = new()
         {
             ExpectedPosition = request.HasExpectedPosition ? request.ExpectedPosition : null,
@@ -37,7 +47,9 @@ internal sealed class LogService(GroupCalls calls, TimeProvider time) : V1.Log.L
             group, WriteOutcome.Rejected,
             () => log.TryAppendBatchAsync(records, condition, context.RequestOf(request.Request), token))
             .ConfigureAwait(false);
-        return ResponseOf(group, result, request.Durability?.Fallback);
+        LogWriteResponse response = ResponseOf(group, result, request.Durability?.Fallback);
+        (records as IDisposable)?.Dispose();
+        return response;
     }
 
     public override Task<LogWriteResponse> Trim(LogTrimRequest request, ServerCallContext context) => WriteAsync(

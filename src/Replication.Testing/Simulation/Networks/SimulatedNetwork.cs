@@ -107,6 +107,12 @@ internal sealed class SimulatedNetwork
         return true;
     }
 
+    /// <summary>Decodes large entries into pooled buffers, as a node does. The network may deliver a message twice, so
+    /// its own copy has none.</summary>
+    public PeerMessage AsReceived(PeerMessage message, int minPooledBytes) => message.SizeBytes < minPooledBytes
+        ? message
+        : PeerMessageCodec.Read(new ReadOnlySequence<byte>(Encode(message)), _ => minPooledBytes);
+
     /// <summary>Tries flipped bits of a message on the decoder, which may say that they are malformed, or take them
     /// for a
     /// message, and nothing else.</summary>

@@ -14,12 +14,13 @@ using Replication.Testing.Simulation.Placing;
 using Replication.Testing.Simulation.Probes;
 using Replication.Testing.Simulation.Repair;
 using Replication.Testing.Simulation.Subjects;
+using Replication.Transport;
 
 namespace Replication.Testing.Simulation.Nodes;
 
 /// <summary>One life of a node: the production driver, log, engine and store, put together as the host does it, without
 /// its threads.</summary>
-internal sealed class NodeProcess : ITransport
+internal sealed class NodeProcess : IBorrowingTransport
 {
     /// <summary>The directory of the write-ahead log.</summary>
     public const string LogDirectory = "wal";

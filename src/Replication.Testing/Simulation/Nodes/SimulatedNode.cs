@@ -1,3 +1,4 @@
+using Replication.Groups;
 using Replication.Groups.Scheduling;
 using Replication.Hosting;
 using Replication.Raft;
@@ -146,7 +147,10 @@ internal sealed partial class SimulatedNode : SimulationActor
             group.Oracle.HealthReported(Number, from, report.IsDamaged);
         }
 
-        Process!.Home.Post(new PeerArrival(Process.Replicas[group.Index].Group, from, message));
+        ReplicaGroup replica = Process!.Replicas[group.Index].Group;
+        message = Cluster.Network.AsReceived(message, replica.MinPooledBytes);
+        Process.Home.Post(new PeerArrival(replica, from, message));
+        message.Release();
     }
 
     /// <summary>Has the process hear, after a while, that the way to a peer broke.</summary>

@@ -52,6 +52,7 @@ internal sealed class ApplyBatch
             index = index.Next())
         {
             _entries.Add(log.Get(index));
+            PooledBuffer.Retain(_entries[^1].Payload);
             bytes += log.PayloadBytes(index);
         }
     }
@@ -81,11 +82,7 @@ internal sealed class ApplyBatch
         return isStuck;
     }
 
-    public void RemoveExecuted()
-    {
-        _entries.RemoveRange(0, _results.Count);
-        _results.Clear();
-    }
+    public void RemoveExecuted() => Remove(_results.Count);
 
     public void TrimExcess()
     {
@@ -97,9 +94,16 @@ internal sealed class ApplyBatch
     }
 
     /// <summary>Drops the remainder, because it must wait or a snapshot replaces the state.</summary>
-    public void DropRemainder()
+    public void DropRemainder() => Remove(_entries.Count);
+
+    private void Remove(int count)
     {
-        _entries.Clear();
+        foreach (ref readonly LogEntry entry in CollectionsMarshal.AsSpan(_entries)[..count])
+        {
+            PooledBuffer.Release(entry.Payload);
+        }
+
+        _entries.RemoveRange(0, count);
         _results.Clear();
     }
 }

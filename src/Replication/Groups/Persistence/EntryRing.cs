@@ -4,6 +4,7 @@ using Replication.Primitives;
 namespace Replication.Groups.Persistence;
 
 /// <summary>The newest entries of a log in memory, with their payloads, as a ring by index.</summary>
+/// <remarks>It retains pooled payloads. So must a caller that keeps one beyond the next removal.</remarks>
 internal sealed class EntryRing
 {
     // The slot, and the array that holds the payload.
@@ -40,6 +41,7 @@ internal sealed class EntryRing
 
         // Field by field: as a whole it is copied by an instruction that is slow to start.
         _slots[Slot(Count)] = new LogEntry(entry.Id, entry.Kind, entry.Timestamp, entry.Payload);
+        PooledBuffer.Retain(entry.Payload);
         Count++;
         Bytes += SizeOf(entry);
     }
@@ -60,6 +62,7 @@ internal sealed class EntryRing
         Count--;
         int slot = Slot(Count);
         Bytes -= SizeOf(_slots[slot]);
+        PooledBuffer.Release(_slots[slot].Payload);
         _slots[slot] = default;
     }
 
@@ -87,6 +90,7 @@ internal sealed class EntryRing
         foreach (ref readonly LogEntry slot in slots)
         {
             bytes += SizeOf(slot);
+            PooledBuffer.Release(slot.Payload);
         }
 
         slots.Clear();

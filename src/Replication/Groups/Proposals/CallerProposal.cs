@@ -1,6 +1,7 @@
 using System.Runtime.InteropServices;
 using Replication.Errors;
 using Replication.Groups.Scheduling;
+using Replication.Primitives;
 using Replication.Sessions;
 using Replication.StateMachines;
 
@@ -13,16 +14,18 @@ internal abstract class CallerProposal : Proposal
     private bool _isWrite;
     private WriteStamp? _stamp;
     private Memory<byte> _blank;
+    private ReadOnlyMemory<byte> _owned;
     private long _history;
     private RetryState _retry;
 
     private bool HasCallersBasis => _stamp is { NeedsDeduplication: true };
 
-    /// <summary>Marks the proposal as a client's write. Call it after setting the payload.</summary>
+    /// <summary>Marks the proposal as a client's write. Call it after setting the payload. If that is pooled,
+    /// the proposal releases it when it ends.</summary>
     /// <param name="stamp">Null for a caller that has no other node to try.</param>
     public void BeginWrite(WriteStamp? stamp)
     {
-        (_isWrite, _stamp, AwaitsElection) = (true, stamp, stamp is null);
+        (_isWrite, _stamp, AwaitsElection, _owned) = (true, stamp, stamp is null, LentPayload);
         if (LentPayload.Length > StampHeader.SingleBytes && LentPayload.Span.StartsWith(StampHeader.Blank))
         {
             _blank = MemoryMarshal.AsMemory(Payload);
@@ -68,12 +71,12 @@ internal abstract class CallerProposal : Proposal
     {
         if (completion.Outcome == WriteOutcome.Rejected)
         {
-            End(_retry.MayHaveExecuted ? Unknown(completion) : completion);
+            Finish(_retry.MayHaveExecuted ? Unknown(completion) : completion);
         }
         else if (completion.Result.Span is [< (byte)CommandResultCode.Repeated, ..]
             || (Attempt.IsNone && completion.Result.Span is not [(byte)CommandResultCode.ResultWithheld]))
         {
-            End(completion);
+            Finish(completion);
         }
         else
         {
@@ -85,7 +88,7 @@ internal abstract class CallerProposal : Proposal
     {
         if (_retry.MayHaveExecuted)
         {
-            End(Unknown(default));
+            Finish(Unknown(default));
         }
         else
         {
@@ -103,11 +106,18 @@ internal abstract class CallerProposal : Proposal
     protected void Reset()
     {
         (_isWrite, _stamp, _blank, _retry, AwaitsElection) = (false, null, default, default, false);
-        (Attempt, Entry, Payload, Acknowledgement) = (default, default, default, null);
+        (Attempt, Entry, Payload, Acknowledgement, _owned) = (default, default, default, null, default);
     }
 
     private static ProposalCompletion Unknown(in ProposalCompletion last) =>
         new() { Outcome = WriteOutcome.Indeterminate, Leader = last.Leader };
+
+    private void Finish(in ProposalCompletion completion)
+    {
+        PooledBuffer.Release(_owned);
+        _owned = default;
+        End(completion);
+    }
 
     private void Resolve(in ProposalCompletion completion)
     {
@@ -116,7 +126,7 @@ internal abstract class CallerProposal : Proposal
         switch (completion.Result.Span)
         {
             case [(byte)CommandResultCode.Repeated, ..]:
-                End(CommandResult.OriginalOf(completion));
+                Finish(CommandResult.OriginalOf(completion));
                 break;
             case [(byte)CommandResultCode.StampRefused, ..] when !Attempt.IsResent:
                 // The cause may be another write in the same entry. A resent attempt has its own.
@@ -124,15 +134,15 @@ internal abstract class CallerProposal : Proposal
                 break;
             case [(byte)CommandResultCode.StampRefused, ..] when !_retry.MayHaveExecuted:
                 RejectReason reason = HasCallersBasis ? WriteStamp.Refused : RejectReason.NotLeader;
-                End(final with { Outcome = WriteOutcome.Rejected, Reason = reason });
+                Finish(final with { Outcome = WriteOutcome.Rejected, Reason = reason });
                 break;
             case [_, ..]:
-                End(final);
+                Finish(final);
                 break;
             default:
                 if (_retry.After(CallKind.RepeatableWrite, AttemptFailure.Unknown, elapsed) != RetryStep.Retry)
                 {
-                    End(completion);
+                    Finish(completion);
                     break;
                 }
 

@@ -8,17 +8,26 @@ namespace Replication.Groups.Scheduling;
 internal sealed class PeerArrival(ReplicaGroup group, NodeId from, PeerMessage message, PeerBacklog? backlog = null)
     : ExecutorItem
 {
+    private readonly PeerMessage _message = Retained(message);
+
     public override ReplicaGroup? Addressee => group;
 
-    public int SizeBytes => message.SizeBytes;
+    public int SizeBytes => _message.SizeBytes;
 
     public override void Deliver(GroupExecutor executor)
     {
-        executor.Turn.Batch.ReceivedBytes += backlog is null ? 0 : PeerBacklog.SizeOf(message);
-        group.Received(from, message);
+        executor.Turn.Batch.ReceivedBytes += backlog is null ? 0 : PeerBacklog.SizeOf(_message);
+        group.Received(from, _message);
+        _message.Release();
     }
 
-    public override void Refuse(Exception error) => backlog?.Add(-PeerBacklog.SizeOf(message));
+    public override void Refuse(Exception error) => backlog?.Add(-PeerBacklog.SizeOf(_message));
+
+    private static PeerMessage Retained(PeerMessage message)
+    {
+        message.Retain();
+        return message;
+    }
 }
 
 /// <summary>The way to a peer broke.</summary>

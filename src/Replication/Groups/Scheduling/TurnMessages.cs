@@ -1,6 +1,7 @@
 using System.Runtime.InteropServices;
 using Replication.Hosting;
 using Replication.Raft.Primitives;
+using Replication.Transport;
 
 namespace Replication.Groups.Scheduling;
 
@@ -10,12 +11,15 @@ namespace Replication.Groups.Scheduling;
 internal sealed class TurnMessages(ITransport transport)
 {
     private readonly List<Bundle> _bundles = [];
+    private readonly bool _isBorrowed = transport is IBorrowingTransport;
 
     /// <summary>Adds a message; it leaves with <see cref="Leave"/>, behind the others to the same node.</summary>
     /// <param name="receiver">The receiver.</param>
     /// <param name="message">The message; not changed afterwards.</param>
     public void Send(NodeId receiver, PeerMessage message)
     {
+        message.Retain();
+
         // A handful of peers: looking through them is faster than hashing.
         foreach (Bundle bundle in _bundles)
         {
@@ -37,6 +41,11 @@ internal sealed class TurnMessages(ITransport transport)
             if (bundle.Messages.Count > 0)
             {
                 transport.Send(bundle.Receiver, CollectionsMarshal.AsSpan(bundle.Messages));
+                if (_isBorrowed)
+                {
+                    bundle.Messages.ForEach(static message => message.Release());
+                }
+
                 bundle.Messages.Clear();
             }
         }

@@ -134,7 +134,8 @@ internal abstract class GroupClient
 
     /// <summary>Proposes a client's write. If the group deduplicates writes, it is resent until its outcome is known.
     /// </summary>
-    /// <param name="payload">The payload. It may start with <see cref="StampHeader.Blank"/>.</param>
+    /// <param name="payload">The payload. It may start with <see cref="StampHeader.Blank"/>. If it is pooled, the
+    /// group releases it.</param>
     /// <param name="stamp">The caller's stamp. With null, the write waits for a leader until it times out.</param>
     /// <param name="acknowledgement">As for <see cref="ProposeAsync{TResult}"/>.</param>
     /// <param name="reader">Makes the result.</param>

@@ -5,8 +5,8 @@ namespace Replication.Log.Machine;
 /// <summary>Finds the records that an entry would append, without any state.</summary>
 internal static class AppendedRecords
 {
-    /// <summary>Lists where they are in the entry's payload, each as it is stored.</summary>
-    public static List<Range> In(ReadOnlyMemory<byte> payload)
+    /// <summary>Lists where those of some size are in the entry's payload, each as it is stored.</summary>
+    public static List<Range> In(ReadOnlyMemory<byte> payload, int minBytes)
     {
         List<Range> records = [];
         if (!CommandEnvelope.TryReadKnown(payload, out _, out ReadOnlyMemory<byte> command))
@@ -14,7 +14,8 @@ internal static class AppendedRecords
             return records;
         }
 
-        if (command.Span is [LogCommandCodec.Version, (byte)LogCommandKind.Append, .. var single])
+        if (command.Span is [LogCommandCodec.Version, (byte)LogCommandKind.Append, .. var single]
+            && single.Length >= minBytes && single.Length <= LogArguments.RecordBytesMax)
         {
             records.Add(^single.Length..);
         }
@@ -22,8 +23,10 @@ internal static class AppendedRecords
         {
             while (batch.TryTake(out ReadOnlySpan<byte> record, out _))
             {
-                _ = payload.Span.Overlaps(record, out int at);
-                records.Add(at..(at + record.Length));
+                if (record.Length >= minBytes && payload.Span.Overlaps(record, out int at))
+                {
+                    records.Add(at..(at + record.Length));
+                }
             }
         }
 

@@ -10,8 +10,9 @@ namespace Replication.Log.Machine;
 /// </summary>
 internal ref struct LogBatch
 {
+    public const int SizesBytes = sizeof(int) + sizeof(ushort);
+
     private const int PrefixBytes = 2 + (2 * sizeof(long));
-    private const int SizesBytes = sizeof(int) + sizeof(ushort);
     private const long Any = -1;
 
     private ReadOnlySpan<byte> _rest;
@@ -23,35 +24,28 @@ internal ref struct LogBatch
     public static bool IsOne(ReadOnlySpan<byte> command) =>
         command is [GroupFormat.Upgraded, (byte)LogCommandKind.Batch, ..];
 
+    /// <inheritdoc cref="AppendBuffer.ToPayload" path="/summary"/>
     /// <inheritdoc cref="LogArguments.CheckBatch" path="/exception"/>
-    public static byte[] ToPayload(
+    public static ReadOnlyMemory<byte> ToPayload(
         in CommandEnvelope envelope, IReadOnlyList<LogMessage> records, LogAppendCondition condition,
-        int maxRecordBytes, ExactBufferWriter buffer)
+        int maxRecordBytes, int minPooledBytes = int.MaxValue)
     {
-        (int bytes, int headerCount) = LogArguments.CheckBatch(records, condition, maxRecordBytes);
-        int size = PrefixBytes + (records.Count * SizesBytes) + (headerCount * HeaderCodec.BytesPerHeader) + bytes;
-        buffer.Begin(envelope.SizeBytes() + size);
-        StrictWriter writer = new(buffer);
-        envelope.Write(ref writer);
-        writer.Flush();
-
-        Span<byte> rest = buffer.GetSpan();
-        (rest[0], rest[1]) = (GroupFormat.Upgraded, (byte)LogCommandKind.Batch);
-        rest = rest[2..];
+        LogArguments.CheckCondition(condition);
+        Span<byte> prefix = stackalloc byte[PrefixBytes];
+        (prefix[0], prefix[1]) = (GroupFormat.Upgraded, (byte)LogCommandKind.Batch);
+        Span<byte> rest = prefix[2..];
         LittleEndian.Write(ref rest, condition.ExpectedPosition ?? Any, condition.ExpectedHistoryId ?? Any);
-        for (int i = 0; i < records.Count; i++)
+        if (records is EncodedBatch encoded && encoded.IsWithin(maxRecordBytes))
         {
-            (ReadOnlyMemory<byte> value, IReadOnlyDictionary<string, string>? headers) = records[i];
-            int headerBytes = headers is null ? 0 : HeaderCodec.Write(headers, rest[SizesBytes..]);
-            BinaryPrimitives.WriteInt32LittleEndian(rest, value.Length);
-            BinaryPrimitives.WriteUInt16LittleEndian(rest[sizeof(int)..], (ushort)headerBytes);
-            value.Span.CopyTo(rest[(SizesBytes + headerBytes)..]);
-            rest = rest[(SizesBytes + headerBytes + value.Length)..];
+            return encoded.ToPayload(envelope, prefix);
         }
 
-        buffer.Advance(size - rest.Length);
-        return buffer.Take();
+        using EncodedBatch copy = EncodedBatch.Of(records, maxRecordBytes, minPooledBytes);
+        return copy.ToPayload(envelope, prefix);
     }
+
+    /// <summary>Reads valid records without a prefix.</summary>
+    public static LogBatch OfRecords(ReadOnlySpan<byte> records) => new() { _rest = records };
 
     /// <summary>Validates a whole command, so that none of a malformed one is applied.</summary>
     public static bool TryRead(ReadOnlySpan<byte> command, out LogBatch batch)

@@ -93,6 +93,15 @@ internal static class LogCommandCodec
         return buffer.Take();
     }
 
+    /// <summary>Makes the payload of a large record in pooled memory; see <see cref="AppendBuffer.ToPayload"/>.
+    /// </summary>
+    public static ReadOnlyMemory<byte> PooledAppendPayload(in CommandEnvelope envelope, ReadOnlySpan<byte> record)
+    {
+        using AppendBuffer buffer = new(record.Length, isPooled: true);
+        record.CopyTo(buffer.Extend(record.Length));
+        return buffer.ToPayload(envelope, [Version, (byte)LogCommandKind.Append]);
+    }
+
     public static byte[] TrimPayload(in CommandEnvelope envelope, long before, ExactBufferWriter buffer)
     {
         buffer.Begin(envelope.SizeBytes() + HeadBytes + MessagePackSize.OfInteger(before));

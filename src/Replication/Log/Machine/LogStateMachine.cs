@@ -53,7 +53,8 @@ internal sealed class LogStateMachine : ICheckpointedStateMachine
         if (engine is LsmEngine own)
         {
             own.Payloads = new(
-                own.Store.Folder, entry => PublishedHead.Has(Feature.PayloadFiles) ? AppendedRecords.In(entry) : []);
+                own.Store.Folder,
+                (entry, size) => PublishedHead.Has(Feature.PayloadFiles) ? AppendedRecords.In(entry, size) : []);
         }
 
         Guard = LinkEngine is null ? null : new(LinkEngine, NeedsPrimary);

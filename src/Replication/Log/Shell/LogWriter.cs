@@ -32,7 +32,7 @@ internal sealed class LogWriter(GroupClient group, LogStateMachine machine, Link
 
     /// <summary>Proposes an append, a batch or a trim.</summary>
     public ValueTask<LogAppendResult> WriteAsync(
-        byte[] payload, WriteStamp? stamp, bool isBatch, WriteDurability durability,
+        ReadOnlyMemory<byte> payload, WriteStamp? stamp, bool isBatch, WriteDurability durability,
         CancellationToken cancellationToken) =>
         durability is { Link: null, Rule: null } && (!isBatch || machine.LinkEngine is not null)
             ? group.WriteAsync(payload, stamp, null, ResultOf, cancellationToken)
@@ -51,7 +51,7 @@ internal sealed class LogWriter(GroupClient group, LogStateMachine machine, Link
         (await reply.ConfigureAwait(false)).Result;
 
     private async ValueTask<LogReply> ProposeAsync(
-        byte[] payload, WriteStamp? stamp, string? builtInFeature, WriteDurability durability,
+        ReadOnlyMemory<byte> payload, WriteStamp? stamp, string? builtInFeature, WriteDurability durability,
         CancellationToken cancellationToken)
     {
         if (builtInFeature is not null && machine.LinkEngine is null)

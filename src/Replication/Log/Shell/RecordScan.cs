@@ -29,12 +29,13 @@ internal static class RecordScan
         Memory<byte> free = default;
         ReadOnlyMemory<byte> encoded = default;
         IReadOnlyDictionary<string, string>? headers = null;
+        using ReadAhead ahead = new(ReadAhead.ScanBytes);
         using Cursor cursor = state.OpenCursor(KeySpace.User, LogKeys.OfRecord(from), LogKeys.OfRecord(end));
         for (bool hasRow = cursor.Seek(default); hasRow; hasRow = cursor.MoveNext())
         {
             long position = LogKeys.PositionOf(cursor.Key);
             Row row = new(KeySpace.User, default, Copy(cursor.Content, end - position, ref free), isBorrowed: false);
-            ReadOnlyMemory<byte> stored = row.HasAddress ? state.RecordOf(row).Value : row.Stored;
+            ReadOnlyMemory<byte> stored = row.HasAddress ? state.NextRecordOf(row, ahead).Value : row.Stored;
             int headerBytes = LogKeys.HeaderBytesOf(row.Revisions);
             LogRecord record =
                 new() { Position = position, Timestamp = LogKeys.TimestampOf(row), Value = stored[headerBytes..] };

@@ -25,6 +25,8 @@ internal sealed class AppliedRows
     // What the tables said since the last publication. A write asks whether it would block, reads the row that it
     // replaces and counts it, all with one search, and an eviction in between cannot make it wait.
     private Dictionary<ulong, byte[]>? _fetched;
+    private LentEntries? _lent;
+    private LentEntries? _frozenLent;
     private long _fetchedBytes;
     private long _frozenBytes;
     private long _flushedHistoryBytes;
@@ -138,15 +140,24 @@ internal sealed class AppliedRows
         State[tree].Rows = Write(State[tree].Rows, bytes, BloomFilter.HashOf(bytes), payload, [], isNew: !exists);
     }
 
-    public void Append(KeySpace space, long position, ReadOnlySpan<byte> value, in KeyRevisions numbers)
+    /// <summary>Appends a record. Its value is not copied if it lies within <paramref name="entry"/>, which never
+    /// changes.</summary>
+    public void Append(
+        KeySpace space, long position, ReadOnlySpan<byte> value, in KeyRevisions numbers, ReadOnlyMemory<byte> entry)
     {
         int tree = State.TreeOf(space);
         ref SpaceState stream = ref State[tree];
         Invariant.Check(stream.Bounds.Accepts(position), "a stream has no gaps");
-        Span<byte> key = StreamBounds.WriteKey(stackalloc byte[StreamBounds.KeyBytes], position);
         Span<byte> fields = Row.WriteFields(
             stackalloc byte[Row.MaxFieldBytes], value.Length, State.Id.Index, State.Timestamp, numbers);
-        stream.Records = Write(stream.Records, key, BloomFilter.HashOf(key), fields, value, isNew: true);
+        if (PooledBuffer.IsPooled(entry) && entry.Span.Overlaps(value))
+        {
+            Borrow(entry);
+        }
+
+        long before = stream.Records.Memtable?.Bytes ?? 0;
+        stream.Records = RecordMemtable.Before(position, stream.Records.Memtable).Append(fields, value, entry);
+        Grown(stream.Records.Memtable!.Bytes - before);
         stream.Bounds = stream.Bounds.Through(position);
         _counts[tree] = _counts[tree] with { RecordBytes = _counts[tree].RecordBytes + value.Length };
     }
@@ -171,7 +182,7 @@ internal sealed class AppliedRows
     {
         EngineState frozen = State.Frozen = State.Copy();
         (_frozenBytes, DeletedBytes, _replacedTableRows, State.Spilled) = (ActiveBytes, 0, 0, null);
-        _flushedHistoryBytes = 0;
+        (_flushedHistoryBytes, _frozenLent) = (0, _lent);
         StartMemtables();
         return (frozen, [.. _counts]);
     }
@@ -205,7 +216,7 @@ internal sealed class AppliedRows
     {
         if (includesFrozen)
         {
-            (State.Frozen, _frozenBytes) = (null, 0);
+            (State.Frozen, _frozenBytes, _frozenLent) = (null, 0, null);
             Report(MemtableBytes);
         }
 
@@ -229,7 +240,18 @@ internal sealed class AppliedRows
             State[tree] = new SpaceState { Bounds = State[tree].Bounds };
         }
 
-        (ActiveBytes, _fetched, _fetchedBytes) = (0, null, 0);
+        (ActiveBytes, _fetched, _fetchedBytes, _lent) = (0, null, 0, null);
+    }
+
+    private void Borrow(ReadOnlyMemory<byte> entry)
+    {
+        if (_lent is null)
+        {
+            _lent = new();
+            Pin(State.Tables.Retain());
+        }
+
+        _lent.Add(entry);
     }
 
     private void Pin(PinnedManifest tables)
@@ -237,7 +259,8 @@ internal sealed class AppliedRows
         using PinnedManifest before = State.Tables;
         using PinnedManifest listed = tables;
         Table[] spilled = [.. State.Spilled?.AllTables ?? [], .. State.Frozen?.Spilled?.AllTables ?? []];
-        State.Tables = spilled is [] ? listed.Retain() : new PinnedManifest(listed, spilled);
+        LentEntries[] lent = [.. new[] { _lent, _frozenLent }.OfType<LentEntries>()];
+        State.Tables = spilled is [] && lent is [] ? listed.Retain() : new PinnedManifest(listed, spilled, lent);
     }
 
     private void Report(long bytes)
@@ -288,15 +311,18 @@ internal sealed class AppliedRows
     {
         long before = view.Memtable?.Bytes ?? 0;
         view = (view.Memtable ?? new Memtable()).Write(key, hash, fields, value, isNew);
-        long added = view.Memtable!.Bytes - before;
+        Grown(view.Memtable!.Bytes - before);
+        return view;
+    }
+
+    private void Grown(long added)
+    {
         ActiveBytes += added;
         TotalMemtableBytes += added;
         if (MemtableBytes - _reportedBytes >= ReportStepBytes)
         {
             Report(MemtableBytes);
         }
-
-        return view;
     }
 
     private Lookup Find(KeySpace space, ReadOnlySpan<byte> key, ulong hash, ReadMode mode, out Row row)

@@ -209,7 +209,7 @@ internal sealed class LsmEngine : IRevisionEngine
     public void Append(KeySpace space, long position, ReadOnlySpan<byte> value, in KeyRevisions numbers)
     {
         Limiter.BeforeWrite(value.Length);
-        _rows.Append(space, position, value, numbers);
+        _rows.Append(space, position, value, numbers, Payloads?.Applying ?? default);
         Payloads?.Appended(position, value);
     }
 

@@ -28,7 +28,7 @@ internal readonly struct Row
     public ReadOnlyMemory<byte> Key { get; }
 
     /// <summary>Gets the value, or its <see cref="ValueAddress"/> if <see cref="HasAddress"/>.</summary>
-    public ReadOnlyMemory<byte> Stored { get; }
+    public ReadOnlyMemory<byte> Stored { get; init; }
 
     /// <summary>Gets the index of the entry that wrote it.</summary>
     public LogIndex Index { get; }
@@ -43,7 +43,8 @@ internal readonly struct Row
 
     public bool HasAddress { get; }
 
-    /// <summary>Gets whether its bytes are part of a large array, which a caller should not keep alive.</summary>
+    /// <summary>Gets whether its bytes are part of a large array, which a caller should not keep alive. The value of a
+    /// log's record is then valid only as long as the state that found it.</summary>
     public bool IsBorrowed { get; }
 
     /// <summary>Decodes a copied <see cref="Block"/> entry.</summary>

@@ -10,6 +10,7 @@ internal sealed class PinnedManifest : IDisposable
     private readonly Dictionary<long, Table>? _valueFiles;
     private readonly PinnedManifest? _extended;
     private readonly Table[]? _unlisted;
+    private readonly LentEntries[] _lent = [];
     private int _users = 1;
 
     /// <summary>Pins a manifest that is durable.</summary>
@@ -35,12 +36,14 @@ internal sealed class PinnedManifest : IDisposable
         TopRuns = manifest.Trees.Max(tree => tree.TopRuns);
     }
 
-    /// <summary>Pins the same manifest as another pin, and tables that it does not list yet.</summary>
-    public PinnedManifest(PinnedManifest other, Table[] unlisted)
+    /// <summary>Pins the same manifest as another pin, tables that it does not list yet, and the entries of
+    /// memtables.</summary>
+    public PinnedManifest(PinnedManifest other, Table[] unlisted, LentEntries[] lent)
     {
         _extended = (other._extended ?? other).Retain();
         (_store, Manifest, TopRuns, FileBytes) = (other._store, other.Manifest, other.TopRuns, _extended.FileBytes);
-        (_unlisted, _valueFiles) = (unlisted, []);
+        (_unlisted, _valueFiles, _lent) = (unlisted, [], lent);
+        Array.ForEach(lent, static entries => entries.Retain());
         foreach (Table table in unlisted)
         {
             table.Retain();
@@ -91,6 +94,7 @@ internal sealed class PinnedManifest : IDisposable
                 Array.ForEach(tables, static table => table.Release());
             }
 
+            Array.ForEach(_lent, static entries => entries.Release());
             if (_extended is null)
             {
                 _store.Unpinned(Manifest);

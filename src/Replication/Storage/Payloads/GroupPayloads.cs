@@ -8,8 +8,9 @@ namespace Replication.Storage.Payloads;
 /// <remarks>The write-ahead log's writer calls <see cref="Write"/>, and the engine's owner the methods after it.
 /// Whatever this class does not know of, such as the entries of an earlier process, the checkpoint copies.</remarks>
 /// <param name="folder">The engine's folder.</param>
-/// <param name="findRecords">Lists the records in an entry's payload, in order. Any thread may call it.</param>
-internal sealed class GroupPayloads(TableFolder folder, Func<ReadOnlyMemory<byte>, IEnumerable<Range>> findRecords)
+/// <param name="findRecords">Lists the records from some size in an entry's payload, in order. Any thread may call it.
+/// </param>
+internal sealed class GroupPayloads(TableFolder folder, Func<ReadOnlyMemory<byte>, int, List<Range>> findRecords)
 {
     private readonly Lock _lock = new();
     private readonly LinkedList<WrittenEntry> _unapplied = new();
@@ -18,7 +19,6 @@ internal sealed class GroupPayloads(TableFolder folder, Func<ReadOnlyMemory<byte
     private PayloadFile? _file;
     private PayloadAdoption? _applied;
     private WrittenEntry? _applying;
-    private ReadOnlyMemory<byte> _payload;
     private int _nextValue;
     private int _unusedBytes;
     private long _lastRefusedFile;
@@ -26,16 +26,29 @@ internal sealed class GroupPayloads(TableFolder folder, Func<ReadOnlyMemory<byte
     /// <inheritdoc cref="TableSizes.PayloadFlushBytes"/>
     public int MinFlushBytes => folder.Sizes.PayloadFlushBytes;
 
+    /// <summary>Gets the size from which an entry is pooled, and lends its records to the memtable.</summary>
+    public int MinPooledBytes => folder.Sizes.LargeValueBytes;
+
+    /// <summary>Gets the payload that is being applied, if it is that large; otherwise empty.</summary>
+    public ReadOnlyMemory<byte> Applying { get; private set; }
+
     /// <summary>Tells cheaply whether an entry may have a large value.</summary>
     public bool MayTake(in LogEntry entry) =>
         entry.Payload.Length >= folder.Sizes.LargeValueBytes && entry.Kind == EntryKind.Command && _canLink;
 
-    public StoredValue[] FindValues(ReadOnlyMemory<byte> payload) =>
-    [
-        .. findRecords(payload).Select(record => record.GetOffsetAndLength(payload.Length))
-            .Where(record => record.Length >= folder.Sizes.LargeValueBytes)
-            .Select(record => new StoredValue(record.Offset, record.Length, default, 0)),
-    ];
+    /// <summary>Lists the values of a payload that <see cref="MayTake"/> accepts.</summary>
+    public StoredValue[] FindValues(ReadOnlyMemory<byte> payload)
+    {
+        // The end of the payload stands for all of it.
+        TableSizes sizes = folder.Sizes;
+        bool compresses = sizes.Compresses && TableFormat.Compresses(payload.Span[^sizes.LargeValueBytes..]);
+        List<Range> records = findRecords(payload, compresses ? sizes.LargeValueBytes : sizes.PayloadValueBytes);
+        return
+        [
+            .. records.Select(record => record.GetOffsetAndLength(payload.Length))
+                .Select(record => new StoredValue(record.Offset, record.Length, default, 0)),
+        ];
+    }
 
     /// <summary>Makes the values of some entries durable in one file.</summary>
     /// <param name="entries">The entries, in the order of the write-ahead log.</param>
@@ -70,9 +83,9 @@ internal sealed class GroupPayloads(TableFolder folder, Func<ReadOnlyMemory<byte
     /// <summary>Announces the entry that is applied next.</summary>
     public void BeginEntry(in LogEntry entry)
     {
-        if (entry.Payload.Length < folder.Sizes.LargeValueBytes)
+        if (entry.Payload.Length < MinPooledBytes)
         {
-            _applying = null;
+            (_applying, Applying) = (null, default);
             return;
         }
 
@@ -88,7 +101,7 @@ internal sealed class GroupPayloads(TableFolder folder, Func<ReadOnlyMemory<byte
         }
 
         (_applying, _nextValue, _unusedBytes) = (found, 0, found?.Bytes ?? 0);
-        _payload = found is null ? default : entry.Payload;
+        Applying = entry.Payload;
     }
 
     /// <summary>Notes where an appended record is stored, if it is the very memory of one of the entry's values.
@@ -96,7 +109,7 @@ internal sealed class GroupPayloads(TableFolder folder, Func<ReadOnlyMemory<byte
     public void Appended(long position, ReadOnlySpan<byte> record)
     {
         if (_applying is not { Values: var values } entry || entry.File.Name.Number <= _lastRefusedFile
-            || !_payload.Span.Overlaps(record, out int at))
+            || !Applying.Span.Overlaps(record, out int at))
         {
             return;
         }
@@ -109,7 +122,7 @@ internal sealed class GroupPayloads(TableFolder folder, Func<ReadOnlyMemory<byte
         if (_nextValue < values.Length && values[_nextValue] is var value
             && (value.At, value.Length) == (at, record.Length))
         {
-            (_applied ??= new(folder, () => _canLink = false)).Add(position, entry.Id.Index, entry.File, value.Block);
+            (_applied ??= new(folder, () => _canLink = false)).Add(position, entry, _nextValue);
             _unusedBytes -= value.Block.Length;
         }
     }
@@ -124,7 +137,7 @@ internal sealed class GroupPayloads(TableFolder folder, Func<ReadOnlyMemory<byte
             }
         }
 
-        (_applying, _payload) = (null, default);
+        (_applying, Applying) = (null, default);
     }
 
     /// <summary>Has checkpoints copy from the files that exist now, which may also hold purged records.</summary>
@@ -136,9 +149,13 @@ internal sealed class GroupPayloads(TableFolder folder, Func<ReadOnlyMemory<byte
         (PayloadAdoption? applied, _applied) = (_applied, null);
         return applied;
     }
+}
 
-    private sealed record WrittenEntry(LogId Id, PayloadFile File, StoredValue[] Values)
-    {
-        public int Bytes => Values.Sum(value => value.Block.Length);
-    }
+/// <summary>An entry whose large values are durable in a payload file.</summary>
+internal sealed record WrittenEntry(LogId Id, PayloadFile File, StoredValue[] Values)
+{
+    public int Bytes => Values.Sum(value => value.Block.Length);
+
+    /// <summary>Gets the position at which each value was appended; 0 if it was not.</summary>
+    public long[] Positions { get; } = new long[Values.Length];
 }

@@ -7,14 +7,15 @@ namespace Replication.Storage.Payloads;
 /// <param name="linkRefused">Is told that the disk has no hard links.</param>
 internal sealed class PayloadAdoption(TableFolder folder, Action linkRefused)
 {
-    private readonly Dictionary<long, (LogIndex Entry, PayloadFile File, BlockHandle Block)> _records = [];
+    private readonly Dictionary<LogIndex, WrittenEntry> _entries = [];
     private readonly Dictionary<PayloadFile, bool> _isUsable = [];
 
     /// <summary>Gets the value files that the next manifest must add.</summary>
     public List<Table> Adopted { get; } = [];
 
-    public void Add(long position, LogIndex entry, PayloadFile file, BlockHandle block) =>
-        _records[position] = (entry, file, block);
+    /// <summary>Notes which of an entry's values a record has.</summary>
+    public void Add(long position, WrittenEntry entry, int value) =>
+        (_entries[entry.Id.Index], entry.Positions[value]) = (entry, position);
 
     /// <summary>Finds a record's value in a value file, which it adopts if needed.</summary>
     /// <param name="position">The record.</param>
@@ -23,7 +24,8 @@ internal sealed class PayloadAdoption(TableFolder folder, Action linkRefused)
     /// <returns>Null if the value must be copied.</returns>
     public ValueAddress? Locate(long position, LogIndex entry, Table[] listed)
     {
-        if (!_records.TryGetValue(position, out var record) || record.Entry != entry)
+        if (!_entries.TryGetValue(entry, out WrittenEntry? record)
+            || record.Positions.IndexOf(position) is not (>= 0 and int value))
         {
             return null;
         }
@@ -35,7 +37,7 @@ internal sealed class PayloadAdoption(TableFolder folder, Action linkRefused)
                 record.File.Adopted is { } earlier ? listed.Contains(earlier) : TryAdopt(record.File);
         }
 
-        return isUsable ? new ValueAddress(record.File.Name.Number, record.Block) : null;
+        return isUsable ? new ValueAddress(record.File.Name.Number, record.Values[value].Block) : null;
     }
 
     private bool TryAdopt(PayloadFile file)

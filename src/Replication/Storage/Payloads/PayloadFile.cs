@@ -1,7 +1,7 @@
 using System.IO.Hashing;
 using Replication.Hosting;
-using Replication.Storage.Caching;
 using Replication.Storage.Encrypting;
+using Replication.Storage.Files;
 using Replication.Storage.Tables;
 
 namespace Replication.Storage.Payloads;
@@ -15,10 +15,11 @@ namespace Replication.Storage.Payloads;
 /// <param name="lost">Is told that the file was deleted or cut short.</param>
 internal sealed class PayloadFile(IFileSystem files, RecordLogOptions log, PayloadName name, Action<PayloadFile> lost)
 {
-    private const int BufferBytes = 1 << 20;
+    // The staging buffer also has room for the largest record after so much.
+    private const int BufferBytes = 3 << 19;
 
     private readonly Lock _lock = new();
-    private readonly List<StoredValue> _values = [];
+    private readonly List<StoredValue[]> _values = [];
     private XxHash3? _hash;
     private int _length;
     private bool _isSealed;
@@ -47,7 +48,7 @@ internal sealed class PayloadFile(IFileSystem files, RecordLogOptions log, Paylo
     /// <summary>Notes values that an earlier process wrote. Call it before any other member.</summary>
     public void Recover(StoredValue[] values)
     {
-        _values.AddRange(values);
+        _values.Add(values);
         (_length, _isSealed) = (values[^1].Block.Offset + values[^1].Block.Length, true);
     }
 
@@ -78,7 +79,7 @@ internal sealed class PayloadFile(IFileSystem files, RecordLogOptions log, Paylo
                 files.SyncDirectory(log.Directory);
             }
 
-            entries.ForEach(entry => _values.AddRange(entry.Values));
+            entries.ForEach(entry => _values.Add(entry.Values));
             Volatile.Write(ref _length, length);
             (_hash, _isSealed) = (hash, false);
             return true;
@@ -145,7 +146,7 @@ internal sealed class PayloadFile(IFileSystem files, RecordLogOptions log, Paylo
                 return;
             }
 
-            (file, values) = (SplitPayload.OpenFile(files, Path), [.. _values]);
+            (file, values) = (SplitPayload.OpenFile(files, Path), [.. _values.SelectMany(each => each)]);
         }
 
         using (file)
@@ -186,12 +187,12 @@ internal sealed class PayloadFile(IFileSystem files, RecordLogOptions log, Paylo
         // sector boundaries, and so a whole unused one ends each flush.
         bool isEncrypted = files is EncryptedFileSystem;
         int page = isEncrypted ? Math.Max(log.SectorBytes, EncryptedFile.PageBytes) : log.SectorBytes;
-        int largest = entries.Max(entry => entry.Values.Max(value => value.Length)) + TableFormat.TrailerBytes;
-        byte[] buffer = BlockBuffers.Rent(BufferBytes + largest + (2 * page));
+        using StagingBuffer staging = StagingBuffer.Rent();
+        Span<byte> buffer = staging.Bytes;
         (int written, int buffered) = (_length, 0);
         if (written == 0)
         {
-            TableFormat.HeaderOf(name.Number).CopyTo(buffer, 0);
+            TableFormat.HeaderOf(name.Number).CopyTo(buffer);
             buffered = TableFormat.HeaderBytes;
         }
 
@@ -200,29 +201,28 @@ internal sealed class PayloadFile(IFileSystem files, RecordLogOptions log, Paylo
             foreach (ref StoredValue value in entry.Values.AsSpan())
             {
                 ReadOnlySpan<byte> content = entry.Entry.Payload.Span.Slice(value.At, value.Length);
-                BlockHandle block = encoder.Encode(content, buffer.AsSpan(buffered), name.Number, written + buffered);
+                BlockHandle block = encoder.Encode(content, buffer[buffered..], name.Number, written + buffered);
                 buffered += block.Length;
-                value = value with { Block = block, Checksum = TableFormat.ChecksumIn(buffer.AsSpan(0, buffered)) };
+                value = value with { Block = block, Checksum = TableFormat.ChecksumIn(buffer[..buffered]) };
                 if (buffered >= BufferBytes)
                 {
-                    WritePages();
+                    WritePages(buffer);
                 }
             }
         }
 
         int padding = (-buffered & (page - 1)) + (isEncrypted ? page : 0);
-        buffer.AsSpan(buffered, padding).Clear();
+        buffer.Slice(buffered, padding).Clear();
         buffered += padding;
-        WritePages();
-        BlockBuffers.Return(buffer);
+        WritePages(buffer);
         return written;
 
-        void WritePages()
+        void WritePages(Span<byte> blocks)
         {
-            Span<byte> pages = buffer.AsSpan(0, buffered & -page);
+            Span<byte> pages = blocks[..(buffered & -page)];
             hash.Append(pages);
             file.WriteDirect(written, pages);
-            buffer.AsSpan(pages.Length..buffered).CopyTo(buffer);
+            blocks[pages.Length..buffered].CopyTo(blocks);
             (written, buffered) = (written + pages.Length, buffered - pages.Length);
         }
     }

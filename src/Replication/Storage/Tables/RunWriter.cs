@@ -1,3 +1,4 @@
+using System.Buffers;
 using Replication.Storage.Caching;
 
 namespace Replication.Storage.Tables;
@@ -14,6 +15,7 @@ internal sealed class RunWriter(TableFolder folder, long generation) : IDisposab
     private readonly List<Table> _valueFiles = [];
     private readonly List<ulong> _hashes = [];
     private readonly List<(Table File, ReadAhead Ahead)> _sources = [];
+    private readonly ArrayBufferWriter<byte> _joined = new();
     private TableBuilder? _table;
     private BlockWriter? _values;
 
@@ -54,6 +56,21 @@ internal sealed class RunWriter(TableFolder folder, long generation) : IDisposab
         {
             EndTable();
         }
+    }
+
+    /// <summary>Adds a row whose payload is given in two parts.</summary>
+    public void Add(ReadOnlySpan<byte> key, ReadOnlySpan<byte> fields, ReadOnlySpan<byte> value)
+    {
+        if (value.Length >= folder.Sizes.LargeValueBytes)
+        {
+            AddApart(key, fields, value);
+            return;
+        }
+
+        _joined.ResetWrittenCount();
+        _joined.Write(fields);
+        _joined.Write(value);
+        Add(key, _joined.WrittenSpan);
     }
 
     /// <summary>Adds a row whose large value is copied from the file where it is now.</summary>

@@ -48,6 +48,15 @@ internal static class TableFormat
         return length + sizeof(ulong);
     }
 
+    /// <summary>Tells whether a block with this content would be compressed.</summary>
+    public static bool Compresses(ReadOnlySpan<byte> content)
+    {
+        byte[] frame = BlockBuffers.Rent(content.Length + TrailerBytes);
+        int length = Encode(content, frame, number: 0, offset: 0, compress: true);
+        BlockBuffers.Return(frame);
+        return length < content.Length;
+    }
+
     /// <summary>Verifies and decompresses a block in a rented array, which it takes over.</summary>
     /// <returns>A missing block if it is damaged.</returns>
     public static BlockLease Decode(byte[] rented, long number, BlockHandle handle)

@@ -27,6 +27,10 @@ internal sealed record TableSizes
     /// <summary>Gets the size from which a value is stored apart from its row.</summary>
     public int LargeValueBytes { get; init; } = 4 << 10;
 
+    /// <summary>Gets the size from which a log's record may go into a payload file. Below
+    /// <see cref="LargeValueBytes"/> it does only if it would not compress together with its neighbours.</summary>
+    public int PayloadValueBytes => LargeValueBytes / 4;
+
     /// <summary>Gets the size from which a log's large values in one flush of the write-ahead log are worth a sync
     /// of their own, in a payload file.</summary>
     public int PayloadFlushBytes { get; init; } = 256 << 10;

@@ -17,6 +17,7 @@ namespace Replication.Storage.Wal;
 internal sealed class WalBatch
 {
     private readonly List<WalOperation> _operations = [];
+    private readonly List<ReadOnlyMemory<byte>> _pooled = [];
 
     /// <summary>Gets the operations in order.</summary>
     public IReadOnlyList<WalOperation> Operations => _operations;
@@ -61,6 +62,7 @@ internal sealed class WalBatch
         }
 
         _operations.AddSlot().SetEntry(group, entry);
+        Retain(entry.Payload);
         PayloadBytes += entry.Payload.Length;
     }
 
@@ -68,7 +70,9 @@ internal sealed class WalBatch
     /// <param name="group">The group.</param>
     /// <param name="entry">The entry, which is durable.</param>
     /// <param name="earlier">Address of its earlier record.</param>
-    public void Copy(GroupId group, in LogEntry entry, long earlier) =>
+    public void Copy(GroupId group, in LogEntry entry, long earlier)
+    {
+        Retain(entry.Payload);
         _operations.Add(new WalOperation
         {
             Group = group,
@@ -76,6 +80,7 @@ internal sealed class WalBatch
             Entry = entry,
             Address = earlier,
         });
+    }
 
     /// <summary>Says that a group needs none of its entries' records below an address any more: the copies are
     /// durable.</summary>
@@ -129,6 +134,18 @@ internal sealed class WalBatch
         Locations.Clear();
         Large.Clear();
         PayloadBytes = 0;
+        _pooled.ForEach(PooledBuffer.Release);
+        _pooled.Clear();
+    }
+
+    // The group may drop the entry while it is written.
+    private void Retain(ReadOnlyMemory<byte> payload)
+    {
+        if (PooledBuffer.IsPooled(payload))
+        {
+            PooledBuffer.Retain(payload);
+            _pooled.Add(payload);
+        }
     }
 }
 

@@ -199,7 +199,7 @@ public sealed class PayloadFolderTests
     {
         _groups.TryAdd(group, new(
             new TableFolder(new InMemoryFileSystem(), "group", new BlockCache(1 << 10), new()),
-            payload => [5..(payload.Length / 2), ((payload.Length / 2) + 3)..^1]));
+            (payload, _) => [5..(payload.Length / 2), ((payload.Length / 2) + 3)..^1]));
         long index = _last[group] = _last.GetValueOrDefault(group) + 1;
         LogEntry entry = new(new(new(1), new(index)), EntryKind.Command, default, Marker.Value(bytes, (int)index));
         WalBatch batch = new();

@@ -124,10 +124,10 @@ internal sealed class MemtableFlush(TableFolder folder, EngineState frozen, RowC
     private Table[] WriteRecords(Table[] segments, int tree)
     {
         StreamBounds bounds = frozen[tree].Bounds;
-        using MemtableCursor? records =
-            frozen[tree].Records is ({ } memtable, int writes) ? new(memtable, writes, reverse: false) : null;
-        bool hasRecord = records?.Seek(StreamBounds.KeyOf(bounds.First)) == true && bounds.Contains(records.Key);
-        StreamBounds older = hasRecord ? bounds with { Next = StreamBounds.PositionOf(records!.Key) } : bounds;
+        RecordView records = frozen[tree].Records;
+        (long first, long next) = (Math.Max(bounds.First, records.First), Math.Min(bounds.Next, records.Next));
+        bool hasRecord = first < next;
+        StreamBounds older = hasRecord ? bounds with { Next = first } : bounds;
         segments = Within(segments, older);
         if (!hasRecord)
         {
@@ -149,24 +149,22 @@ internal sealed class MemtableFlush(TableFolder folder, EngineState frozen, RowC
             segments = segments[..^1];
         }
 
-        for (; hasRecord; hasRecord = records.MoveNext() && bounds.Contains(records.Key))
+        Span<byte> key = stackalloc byte[StreamBounds.KeyBytes];
+        for (long position = first; position < next; position++)
         {
-            AddRecord(records!.Key, records.Content, writer);
+            (ReadOnlyMemory<byte> fields, ReadOnlyMemory<byte> value) = records.Memtable![position];
+            StreamBounds.WriteKey(key, position);
+            if (Payloads?.Locate(position, new(Payload.VersionOf(fields.Span)), _valueFiles) is { } address)
+            {
+                writer.AddAt(key, fields.Span, address);
+            }
+            else
+            {
+                writer.Add(key, fields.Span, value.Span);
+            }
         }
 
         return [.. segments, .. writer.Finish().Tables];
-    }
-
-    private void AddRecord(ReadOnlySpan<byte> key, ReadOnlySpan<byte> payload, RunWriter writer)
-    {
-        if (Payloads?.Locate(StreamBounds.PositionOf(key), new(Payload.VersionOf(payload)), _valueFiles) is { } value)
-        {
-            writer.AddAt(key, Payload.WithoutValue(payload), value);
-        }
-        else
-        {
-            writer.Add(key, payload);
-        }
     }
 
     private static Table[] Within(Table[] segments, StreamBounds older) =>

@@ -69,6 +69,9 @@ internal sealed class EngineSnapshot(EngineState state, ReadMode scans = ReadMod
     public KeyValueRecord RecordOf(Row row) =>
         State.RecordOf(row, row.Space == KeySpace.System ? ReadMode.Uncached : scans);
 
+    /// <summary>Reads one of many keys whose values follow each other in their files.</summary>
+    public KeyValueRecord NextRecordOf(in Row row, ReadAhead ahead) => State.RecordOf(row, scans, ahead);
+
     public bool TryGet(ReadOnlySpan<byte> key, out KeyValueRecord record)
     {
         bool isFound = Find(KeySpace.User, key, ReadMode.Cached, out Row row) == Lookup.Found;
@@ -79,8 +82,14 @@ internal sealed class EngineSnapshot(EngineState state, ReadMode scans = ReadMod
     bool IKeyValueSnapshot.NeedsDisk(ReadOnlySpan<byte> key) => State.Tables.FileBytes > 0
         && (TryFind(KeySpace.User, key, out Row row) == Lookup.WouldBlock || state.NeedsDisk(row));
 
-    public IEnumerable<KeyValueRecord> Scan(ReadOnlyMemory<byte> from, ReadOnlyMemory<byte> before) =>
-        Rows(KeySpace.User, from, before).Select(RecordOf);
+    public IEnumerable<KeyValueRecord> Scan(ReadOnlyMemory<byte> from, ReadOnlyMemory<byte> before)
+    {
+        using ReadAhead ahead = new(ReadAhead.ScanBytes);
+        foreach (Row row in Rows(KeySpace.User, from, before))
+        {
+            yield return NextRecordOf(row, ahead);
+        }
+    }
 
     public void Dispose()
     {

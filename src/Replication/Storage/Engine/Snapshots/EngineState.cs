@@ -9,7 +9,7 @@ using Replication.Storage.Tables;
 namespace Replication.Storage.Engine.Snapshots;
 
 /// <summary>What was written to one key space since a checkpoint began, and the bounds of its stream.</summary>
-internal record struct SpaceState(MemtableView Rows, MemtableView Records, StreamBounds Bounds);
+internal record struct SpaceState(MemtableView Rows, RecordView Records, StreamBounds Bounds);
 
 /// <summary>The engine's content after one entry: memtables over the tables of a manifest. The owner changes its own
 /// instance and hands out copies, which never change.</summary>
@@ -60,7 +60,14 @@ internal sealed class EngineState(PinnedManifest tables)
         bool isRecord = _spaces[tree].Bounds.Contains(key);
         for (EngineState? state = this; state is not null; state = state.Frozen)
         {
-            (Memtable? memtable, int writes) = isRecord ? state[tree].Records : state[tree].Rows;
+            if (isRecord && state[tree].Records.Contains(StreamBounds.PositionOf(key)))
+            {
+                var (fields, value) = state[tree].Records.Memtable![StreamBounds.PositionOf(key)];
+                row = new Row(space, key.ToArray(), fields, isBorrowed: true) { Stored = value };
+                return Lookup.Found;
+            }
+
+            (Memtable? memtable, int writes) = isRecord ? default : state[tree].Rows;
             if (memtable?.Keys.Find(key, hash) is > 0 and uint node
                 && memtable.PayloadOf(node, writes) is { IsEmpty: false } payload)
             {
@@ -124,21 +131,21 @@ internal sealed class EngineState(PinnedManifest tables)
         return value.IsMissing;
     }
 
-    public ReadOnlyMemory<byte> ValueOf(in Row row, ReadMode mode)
+    public ReadOnlyMemory<byte> ValueOf(in Row row, ReadMode mode, ReadAhead? ahead = null)
     {
         if (!row.HasAddress)
         {
             return row.Stored;
         }
 
-        using BlockLease value = ReadApart(row, mode);
+        using BlockLease value = ReadApart(row, mode, ahead);
         return value.Bytes.ToArray();
     }
 
-    public KeyValueRecord RecordOf(in Row row, ReadMode mode)
+    public KeyValueRecord RecordOf(in Row row, ReadMode mode, ReadAhead? ahead = null)
     {
         ReadOnlyMemory<byte> key = row.Key;
-        ReadOnlyMemory<byte> value = ValueOf(row, mode);
+        ReadOnlyMemory<byte> value = ValueOf(row, mode, ahead);
         if (row.IsBorrowed)
         {
             byte[] copy = [.. value.Span, .. key.Span];
@@ -191,7 +198,14 @@ internal sealed class EngineState(PinnedManifest tables)
             return lookup;
         }
 
-        (Memtable? memtable, int writes) = isRecord ? Frozen[tree].Records : Frozen[tree].Rows;
+        if (isRecord && Frozen[tree].Records.Contains(StreamBounds.PositionOf(key)))
+        {
+            var (fields, value) = Frozen[tree].Records.Memtable![StreamBounds.PositionOf(key)];
+            entry = Block.NewEntry(key, [.. fields.Span, .. value.Span]);
+            return Lookup.Found;
+        }
+
+        (Memtable? memtable, int writes) = isRecord ? default : Frozen[tree].Rows;
         if (memtable?.Keys.Find(key, hash) is > 0 and uint node)
         {
             entry = Block.NewEntry(key, memtable.PayloadOf(node, writes).Span);
@@ -206,7 +220,11 @@ internal sealed class EngineState(PinnedManifest tables)
         List<Cursor> cursors = [];
         for (EngineState? state = this; state is not null; state = state.Frozen)
         {
-            if ((ofRecords ? state[tree].Records : state[tree].Rows) is ({ } memtable, int writes))
+            if (ofRecords && state[tree].Records.Count > 0)
+            {
+                cursors.Add(new RecordCursor(state[tree].Records, reverse));
+            }
+            else if (!ofRecords && state[tree].Rows is ({ } memtable, int writes))
             {
                 cursors.Add(new MemtableCursor(memtable, writes, reverse));
             }
@@ -220,11 +238,11 @@ internal sealed class EngineState(PinnedManifest tables)
         return cursors;
     }
 
-    private BlockLease ReadApart(in Row row, ReadMode mode)
+    private BlockLease ReadApart(in Row row, ReadMode mode, ReadAhead? ahead = null)
     {
         var address = ValueAddress.AtEndOf(row.Stored.Span);
         Table file = Tables.FileOf(address);
-        BlockLease value = file.Read(address.Block, mode);
+        BlockLease value = file.Read(address.Block, mode, ahead: ahead);
         if (value.IsMissing || value.Bytes.Length == row.ValueBytes)
         {
             return value;
