@@ -20,8 +20,8 @@ internal sealed class PooledBuffer : MemoryManager<byte>
     private const int StepBits = 2;
     private const int MinBytes = 64;
 
-    private static readonly Stack<WeakReference<byte[]>>[] Idle =
-        [.. Enumerable.Range(0, 32 << StepBits).Select(_ => new Stack<WeakReference<byte[]>>())];
+    private static readonly (Lock Lock, Stack<WeakReference<byte[]>> Arrays)[] Idle =
+        [.. Enumerable.Range(0, 32 << StepBits).Select(_ => (new Lock(), new Stack<WeakReference<byte[]>>()))];
 
     private readonly WeakReference<byte[]> _handle;
     private readonly int _length;
@@ -39,9 +39,9 @@ internal sealed class PooledBuffer : MemoryManager<byte>
     public static Memory<byte> Rent(int length)
     {
         (int size, int capacity) = SizeOf(length);
-        lock (Idle[size])
+        lock (Idle[size].Lock)
         {
-            while (Idle[size].TryPop(out WeakReference<byte[]>? handle))
+            while (Idle[size].Arrays.TryPop(out WeakReference<byte[]>? handle))
             {
                 if (handle.TryGetTarget(out byte[]? idle))
                 {
@@ -120,10 +120,10 @@ internal sealed class PooledBuffer : MemoryManager<byte>
             array.AsSpan().Fill(Poison);
         }
 
-        Stack<WeakReference<byte[]>> idle = Idle[SizeOf(_length).Size];
-        lock (idle)
+        int size = SizeOf(_length).Size;
+        lock (Idle[size].Lock)
         {
-            idle.Push(_handle);
+            Idle[size].Arrays.Push(_handle);
         }
     }
 }

@@ -35,7 +35,7 @@ internal sealed class DirectRoutes
 
     public ICollection<EndpointDataSource> DataSources { get; } = [];
 
-    /// <summary>Puts the methods of those two services in front of the pipeline that serves all other requests.</summary>
+    /// <summary>Puts those two services in front of the pipeline that serves all other requests.</summary>
     public static RequestDelegate Before(
         RequestDelegate others, IEnumerable<object> services, IServiceProvider server,
         Action<GrpcServiceOptions> configure)

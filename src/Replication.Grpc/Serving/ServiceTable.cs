@@ -63,7 +63,10 @@ internal sealed class ServiceTable
         });
         RequestDelegate routed = pipeline.Build();
         object[] direct =
-            [.. _services.Select(each => each.Instance).Where(each => each is KeyValue.KeyValueBase or LogService)];
+        [
+            .. _services.Select(each => each.Instance)
+                .Where(each => each is KeyValue.KeyValueBase or Api.V1.Log.LogBase),
+        ];
         routed = direct is [] ? routed : DirectRoutes.Before(routed, direct, container, Configure);
         return new(routed, container, new(KnownServices()));
     }

@@ -39,7 +39,7 @@ public sealed class AppendParserTests
         for (int i = 0; i < 2000; i++)
         {
             LogAppendBatchRequest batch = DrawBatch();
-            LogAppendRequest single = new() { Group = "events", Value = DrawValue(AppendParser.MinBytes), GeoLink = "a" };
+            LogAppendRequest single = new() { Group = "log", Value = DrawValue(AppendParser.MinBytes), GeoLink = "a" };
             byte[] bytes = Damage(i % 4 == 0 ? single.ToByteArray() : batch.ToByteArray());
 
             object? expected = Try(() => LogAppendBatchRequest.Parser.ParseFrom(bytes));
@@ -69,7 +69,8 @@ public sealed class AppendParserTests
         LogAppendBatchRequest sent = new() { Group = "events", Records = { Enumerable.Repeat(item, count) } };
         LogAppendBatchRequest parsed = AppendParser.ParseBatch(InSegments(sent.ToByteArray()));
 
-        Exception? error = Record.Exception(() => EntryOf(parsed.Encoded ?? [.. parsed.Records.Select(r => r.ToLog())]));
+        var records = parsed.Encoded ?? [.. parsed.Records.Select(record => record.ToLog())];
+        Exception? error = Record.Exception(() => EntryOf(records));
 
         Assert.Equal(isValid ? null : typeof(ArgumentException), error?.GetType());
     }

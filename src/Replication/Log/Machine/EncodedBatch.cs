@@ -49,7 +49,7 @@ internal sealed class EncodedBatch(int maxBytes, bool isPooled)
 
     /// <summary>Tells whether <see cref="LogArguments.CheckBatch"/> would accept the records.</summary>
     public bool IsWithin(int maxRecordBytes) => _largestValueBytes <= maxRecordBytes
-        && (Count == 1 || (Count > 1 && Count <= LogLimits.MaxBatchRecords && _contentBytes <= LogLimits.MaxBatchBytes));
+        && Count > 0 && Count <= LogLimits.MaxBatchRecords && (Count == 1 || _contentBytes <= LogLimits.MaxBatchBytes);
 
     public IEnumerator<LogMessage> GetEnumerator() => Decoded.GetEnumerator();
 
@@ -61,8 +61,8 @@ internal sealed class EncodedBatch(int maxBytes, bool isPooled)
         LogBatch batch = LogBatch.OfRecords(Records.Span);
         while (batch.TryTake(out ReadOnlySpan<byte> record, out int headerBytes))
         {
-            records.Add(
-                new(record[headerBytes..].ToArray(), headerBytes == 0 ? null : HeaderCodec.Read(record[..headerBytes])));
+            var headers = headerBytes == 0 ? null : HeaderCodec.Read(record[..headerBytes]);
+            records.Add(new(record[headerBytes..].ToArray(), headers));
         }
 
         return records;
