@@ -26,7 +26,7 @@ public sealed class RevisionScenarios
     private static readonly Lazy<History> Partitioned = new(() => History.FromEvents(StateMachineHistory.EventsOf(
         new Script
         {
-            Config = Config with { Clients = 150, OperationsPerSecond = 700, SafetyMilliseconds = 7_000 },
+            Config = Config with { Seed = 2, Clients = 150, OperationsPerSecond = 700, SafetyMilliseconds = 7_000 },
             Faults = [.. Enumerable.Range(2, 11).Select(
                 i => new PlannedFault(i * 500, FaultKind.Isolate, 1 + (i % 3), 0, 280, 0))],
         }.Run().Operations)));
