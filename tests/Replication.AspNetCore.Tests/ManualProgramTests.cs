@@ -16,6 +16,7 @@ public sealed class ManualProgramTests : Applications
         Assert.Equal("hello", await StoreProgram.RunAsync(args));
         Assert.Equal(1, await ClientProgram.RunAsync(args));
         Assert.Equal("Succeeded", await BookingProgram.RunAsync(args));
+        Assert.Equal("50, 50, 70", await IdempotencyProgram.RunAsync(args));
         Assert.Equal("reserved", await TransactionProgram.RunAsync(args));
         Assert.Equal("taken by ada", await TransactionProgram.RunAsync(args));
         Assert.Equal("queued, running", await WatchProgram.RunAsync(args).WaitAsync(Patience));
