@@ -78,6 +78,28 @@ public sealed class PurgeTests : PurgeTestBase
     }
 
     [Fact]
+    public async Task A_repeated_append_leaves_the_later_payload_file_that_has_its_copy()
+    {
+        await StartAsync(1, isTiny: false);
+        ReplicatedLog log = Host.ReplicatedLog("audit");
+        byte[] secret = System.Text.Encoding.ASCII.GetBytes(Markers.Padded(NewSecret(), 300_000));
+        RequestId request = new((await log.OpenSessionAsync()).Id, 1, 1);
+        long position = (await log.TryAppendAsync(secret, request)).EnsureCommitted().Position;
+        byte[] kept = new byte[1_000_000];
+        new Random(1).NextBytes(kept);
+        for (int i = 0; i < 90; i++)
+        {
+            await log.AppendAsync(kept);
+            Assert.Equal(position, i == 60 ? (await log.TryAppendAsync(secret, request)).Position : position);
+        }
+
+        await log.TrimAsync(position + 1);
+        await AssertPurgesAsync("audit");
+
+        Assert.Equal(90, await log.ReadAsync(position + 1).CountAsync(record => record.Value.Span.SequenceEqual(kept)));
+    }
+
+    [Fact]
     public async Task Every_partition_is_purged_also_on_the_node_that_a_replica_has_left()
     {
         await StartAsync(3);

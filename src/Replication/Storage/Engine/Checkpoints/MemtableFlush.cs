@@ -31,7 +31,7 @@ internal sealed class MemtableFlush(TableFolder folder, EngineState frozen, RowC
         using PinnedManifest pinned = store.Pin();
         _valueFiles = pinned.Manifest.ValueFiles;
         long purgeIndex = frozen.Metadata?.PurgeIndex ?? 0;
-        SegmentPurge? purge = purgeIndex == pinned.Manifest.PurgeIndex ? null : new(folder, frozen, Copy);
+        SegmentPurge? purge = purgeIndex == pinned.Manifest.PurgeIndex ? null : new(folder, frozen, _valueFiles, Copy);
         SpilledTables written = Write(tree =>
         {
             Table[] segments = WriteStream(pinned.Manifest.Trees[tree].Segments, tree);
