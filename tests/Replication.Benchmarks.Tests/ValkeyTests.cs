@@ -7,7 +7,7 @@ namespace Replication.Benchmarks.Tests;
 
 public class ValkeyTests
 {
-    private const string Executed = "+OK\r\n+QUEUED\r\n*1\r\n$3\r\n1-0\r\n";
+    private const string Executed = "+OK\r\n+QUEUED\r\n*1\r\n$3\r\n1-0\r\n:1\r\n";
 
     [Theory]
     [InlineData(Executed + "*2\r\n:1\r\n:1\r\n", true)]
@@ -15,10 +15,11 @@ public class ValkeyTests
     [InlineData(Executed + "*2\r\n:0\r\n:2\r\n", false)]
     [InlineData(Executed, false)]
     [InlineData("+OK\r\n+QUEUED\r\n*1\r\n-WRONGTYPE\r\n*2\r\n:1\r\n:1\r\n", false)]
-    [InlineData("+OK\r\n+QUEUED\r\n*-1\r\n*2\r\n:1\r\n:1\r\n", false)]
+    [InlineData("+OK\r\n+QUEUED\r\n*-1\r\n:1\r\n*2\r\n:1\r\n:1\r\n", false)]
     public async Task A_write_counts_only_when_the_primary_and_a_replica_have_flushed_it(string replies, bool counts)
     {
         const string Expected = "*1\r\n$5\r\nMULTI\r\n*2\r\n$4\r\nINCR\r\n$1\r\nk\r\n*1\r\n$4\r\nEXEC\r\n"
+            + "*3\r\n$4\r\nWAIT\r\n$1\r\n1\r\n$5\r\n30000\r\n"
             + "*4\r\n$7\r\nWAITAOF\r\n$1\r\n1\r\n$1\r\n1\r\n$5\r\n30000\r\n";
         CancellationToken token = TestContext.Current.CancellationToken;
         using TcpListener listener = new(IPAddress.Loopback, 0);

@@ -23,7 +23,7 @@ internal static class StreamParts
             jetStream,
             new LogStream(own.ReplicatedLog(LogName)), new LogStream(last.ReplicatedLog(LogName), builds[1].Name),
         ];
-        int count = run.Count(150_000);
+        int count = run.Count(400_000);
         foreach (EventStream stream in replayed.Append(valkey))
         {
             await stream.AppendAsync(count);

@@ -26,8 +26,8 @@ internal sealed class ValkeyReplies(Stream source)
         return _text.AsSpan(0, length);
     }
 
-    /// <summary>Reads the replies to MULTI, some writes, EXEC and WAITAOF, and throws unless the primary and a replica
-    /// have flushed all writes.</summary>
+    /// <summary>Reads the replies to MULTI, some writes, EXEC, WAIT and WAITAOF, and throws unless the primary and a
+    /// replica have flushed all writes.</summary>
     public void ConfirmBatch(int writes)
     {
         for (int i = 0; i <= writes; i++)
@@ -41,7 +41,7 @@ internal sealed class ValkeyReplies(Stream source)
             ReadText();
         }
 
-        (_, long primaries, long replicas) = (ReadNumber(), ReadNumber(), ReadNumber());
+        (_, _, long primaries, long replicas) = (ReadNumber(), ReadNumber(), ReadNumber(), ReadNumber());
         if (executed != writes || primaries < 1 || replicas < 1)
         {
             throw new InvalidOperationException($"Valkey executed {executed} of {writes} writes, "

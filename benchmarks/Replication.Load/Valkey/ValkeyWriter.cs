@@ -10,6 +10,7 @@ internal sealed class ValkeyWriter : IAsyncDisposable
     private const int BatchMax = 1024;
     private static readonly ReadOnlyMemory<byte>[] Multi = ValkeyConnection.Words("MULTI");
     private static readonly ReadOnlyMemory<byte>[] Exec = ValkeyConnection.Words("EXEC");
+    private static readonly ReadOnlyMemory<byte>[] Received = ValkeyConnection.Words("WAIT 1 30000");
     private static readonly ReadOnlyMemory<byte>[] Wait = ValkeyConnection.Words("WAITAOF 1 1 30000");
     private readonly Lock _lock = new();
     private readonly BlockingCollection<List<TaskCompletionSource>> _sent = [];
@@ -65,6 +66,10 @@ internal sealed class ValkeyWriter : IAsyncDisposable
     private void Send()
     {
         _connection.Add(Exec);
+
+        // A replica that reads the request for its offset together with the writes responds before it flushes them,
+        // and then only once a second.
+        _connection.Add(Received);
         _connection.Add(Wait);
         _sent.Add(_open);
         _open = [];
