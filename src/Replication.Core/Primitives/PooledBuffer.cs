@@ -8,7 +8,8 @@ namespace Replication.Primitives;
 /// </summary>
 /// <remarks><para>Each loan is a new object, whose memory throws after the last release. A user that never releases it
 /// leaves the array to the garbage collector, so error paths need no cleanup.</para>
-/// <para>The pool holds idle arrays weakly. They need no budget, because a collection frees them.</para></remarks>
+/// <para>The pool keeps only the arrays that were returned last. It holds the others weakly, until a collection.</para>
+/// </remarks>
 internal sealed class PooledBuffer : MemoryManager<byte>
 {
     /// <summary>The runtime switch with which tests have each returned array overwritten.</summary>
@@ -19,6 +20,14 @@ internal sealed class PooledBuffer : MemoryManager<byte>
     // Four sizes for each power of two, so that at most a fifth of an array is unused.
     private const int StepBits = 2;
     private const int MinBytes = 64;
+    private const int MinKeptBytes = 4 << 10;
+
+    // A log cycles through two memtables and the entries in flight. Allocating them again after a full collection
+    // would cause the next one.
+    private static readonly long MaxKeptBytes = Math.Min(64 << 20, GC.GetGCMemoryInfo().TotalAvailableMemoryBytes / 16);
+    private static readonly Lock KeptLock = new();
+    private static readonly Queue<byte[]> Kept = new();
+    private static long _keptBytes;
 
     private static readonly (Lock Lock, Stack<WeakReference<byte[]>> Arrays)[] Idle =
         [.. Enumerable.Range(0, 32 << StepBits).Select(_ => (new Lock(), new Stack<WeakReference<byte[]>>()))];
@@ -90,6 +99,18 @@ internal sealed class PooledBuffer : MemoryManager<byte>
         return ((shift << StepBits) + steps, (steps + 1) << shift);
     }
 
+    private static void Keep(byte[] array)
+    {
+        lock (KeptLock)
+        {
+            Kept.Enqueue(array);
+            for (_keptBytes += array.Length; _keptBytes > MaxKeptBytes;)
+            {
+                _keptBytes -= Kept.Dequeue().Length;
+            }
+        }
+    }
+
     private static InvalidOperationException Returned() => new("A pooled buffer was used after its return.");
 
     private void AddUsers(int count)
@@ -118,6 +139,11 @@ internal sealed class PooledBuffer : MemoryManager<byte>
         if (IsPoisoning)
         {
             array.AsSpan().Fill(Poison);
+        }
+
+        if (array.Length >= MinKeptBytes)
+        {
+            Keep(array);
         }
 
         int size = SizeOf(_length).Size;

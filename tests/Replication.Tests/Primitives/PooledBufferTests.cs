@@ -39,16 +39,19 @@ public sealed class PooledBufferTests
     }
 
     [Fact]
-    public void A_collection_frees_idle_arrays()
+    public void A_collection_frees_the_idle_arrays_beyond_64_MiB()
     {
-        const int Bytes = 13 << 20;
-        PooledBuffer.Release(PooledBuffer.Rent(Bytes));
+        const int Bytes = 14 << 20;
+        Array.ForEach(RentEight(), memory => PooledBuffer.Release(memory));
         GC.Collect();
         long before = GC.GetAllocatedBytesForCurrentThread();
 
-        _ = PooledBuffer.Rent(Bytes);
+        _ = RentEight();
 
-        Assert.InRange(GC.GetAllocatedBytesForCurrentThread() - before, Bytes, 2 * Bytes);
+        // Other tests return buffers too, which may displace those that were kept.
+        Assert.InRange((GC.GetAllocatedBytesForCurrentThread() - before) / Bytes, 4, 8);
+
+        static Memory<byte>[] RentEight() => [.. Enumerable.Range(0, 8).Select(_ => PooledBuffer.Rent(Bytes))];
     }
 
     [Fact]

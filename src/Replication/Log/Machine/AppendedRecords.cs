@@ -19,8 +19,9 @@ internal static class AppendedRecords
         {
             records.Add(^single.Length..);
         }
-        else if (LogBatch.TryRead(command.Span, out LogBatch batch))
+        else if (LogBatch.TryRead(command.Span, out LogBatch batch) && batch.LargestBytes >= minBytes)
         {
+            records.Capacity = Math.Min(batch.Count, payload.Length / minBytes);
             while (batch.TryTake(out ReadOnlySpan<byte> record, out _))
             {
                 if (record.Length >= minBytes && payload.Span.Overlaps(record, out int at))

@@ -21,6 +21,11 @@ internal ref struct LogBatch
 
     public bool HasHeaders { get; private set; }
 
+    /// <summary>Gets the size of its largest record, with the headers.</summary>
+    public int LargestBytes { get; private set; }
+
+    public int Count { get; private set; }
+
     public static bool IsOne(ReadOnlySpan<byte> command) =>
         command is [GroupFormat.Upgraded, (byte)LogCommandKind.Batch, ..];
 
@@ -70,6 +75,7 @@ internal ref struct LogBatch
         while (copy.TryTake(out ReadOnlySpan<byte> record, out int headerBytes))
         {
             batch.HasHeaders |= headerBytes > 0;
+            (batch.LargestBytes, batch.Count) = (Math.Max(batch.LargestBytes, record.Length), batch.Count + 1);
             if (!IsRecord(record, headerBytes))
             {
                 return false;

@@ -1,5 +1,6 @@
 using System.Buffers.Binary;
 using Replication.Hosting;
+using Replication.Primitives;
 using Replication.Storage.Caching;
 using Replication.Storage.Files;
 using Replication.Storage.Tables;
@@ -25,15 +26,17 @@ internal sealed record SplitPayload(PayloadName File, StoredValue[] Values, Read
     /// <summary>Gets the size of the whole payload.</summary>
     public int Length => Rest.Length + Values.Sum(value => value.Length);
 
-    public static byte[] Encode(PayloadName file, StoredValue[] values, ReadOnlySpan<byte> payload)
+    /// <summary>Encodes into pooled memory, which the caller releases.</summary>
+    public static ReadOnlyMemory<byte> Encode(PayloadName file, StoredValue[] values, ReadOnlySpan<byte> payload)
     {
         int restBytes = payload.Length - values.Sum(value => value.Length);
-        byte[] encoded = new byte[HeadBytes + (values.Length * ValueBytes) + restBytes];
+        Memory<byte> memory = PooledBuffer.Rent(HeadBytes + (values.Length * ValueBytes) + restBytes);
+        Span<byte> encoded = memory.Span;
         BinaryPrimitives.WriteInt64LittleEndian(encoded, file.Generation);
-        BinaryPrimitives.WriteInt64LittleEndian(encoded.AsSpan(8), file.Number);
-        BinaryPrimitives.WriteInt32LittleEndian(encoded.AsSpan(16), values.Length);
-        Span<byte> list = encoded.AsSpan(HeadBytes);
-        Span<byte> rest = encoded.AsSpan(^restBytes);
+        BinaryPrimitives.WriteInt64LittleEndian(encoded[8..], file.Number);
+        BinaryPrimitives.WriteInt32LittleEndian(encoded[16..], values.Length);
+        Span<byte> list = encoded[HeadBytes..];
+        Span<byte> rest = encoded[^restBytes..];
         int end = 0;
         foreach (StoredValue value in values)
         {
@@ -48,7 +51,7 @@ internal sealed record SplitPayload(PayloadName File, StoredValue[] Values, Read
         }
 
         payload[end..].CopyTo(rest);
-        return encoded;
+        return memory;
     }
 
     /// <exception cref="ReplicationException">It is malformed.</exception>

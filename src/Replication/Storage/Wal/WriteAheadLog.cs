@@ -328,9 +328,10 @@ internal sealed class WriteAheadLog : IDisposable
                 continue;
             }
 
-            byte[] split = SplitPayload.Encode(file.Name, large.Values, operation.Body.Span);
+            ReadOnlyMemory<byte> split = SplitPayload.Encode(file.Name, large.Values, operation.Body.Span);
             batch.Locations.Add(
                 AppendOperation(operation with { IsSplit = true, Entry = operation.Entry with { Payload = split } }));
+            PooledBuffer.Release(split);
             file.LastAddress = batch.Locations[^1].Address;
         }
     }
