@@ -173,7 +173,7 @@ public sealed class PayloadFolderTests
         WalBatch batch = Append(log, group: 1, Large);
         log.Flush();
         LargeEntry entry = batch.Large[0].Entry;
-        byte[] encoded = SplitPayload.Encode(entry.File!.Name, entry.Values, entry.Entry.Payload.Span);
+        byte[] encoded = SplitPayload.Encode(entry.File!.Name, entry.Values, entry.Entry.Payload.Span).ToArray();
         Assert.Equal(entry.Entry.Payload.ToArray(), SplitPayload.Decode(new(1), encoded).Join(disk, "wal"));
 
         for (int seed = 0; seed < 2000; seed++)
