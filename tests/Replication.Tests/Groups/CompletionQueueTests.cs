@@ -222,9 +222,9 @@ public class CompletionQueueTests
     [MethodImpl(MethodImplOptions.NoInlining)]
     private WeakReference EndUnasked(CancellationToken token)
     {
+        // Another test may still refer to an object from the pool.
         byte[] payload = new byte[100];
-        PooledProposal<WriteOutcome> proposal = ObjectPool<PooledProposal<WriteOutcome>>.Rent();
-        proposal.Payload = payload;
+        PooledProposal<WriteOutcome> proposal = new() { Payload = payload };
         ValueTask<WriteOutcome> unasked =
             proposal.Begin(_queue, static (in completion) => completion.Outcome, token);
         proposal.Complete(Committed);
