@@ -45,7 +45,7 @@ public sealed class SteppedCodeTests
         "Replication.Kv.Watching.",
         "Replication.Kv.Leases.RenewalTimes", "Replication.Kv.History.HistoryCacheBudget",
         "Replication.Groups.Resources.MemoryQueue", "Replication.Groups.Resources.PeerWindows",
-        "Replication.Groups.Prefetching.PrefetchPool",
+        "Replication.Groups.Prefetching.PrefetchPool", "Replication.Primitives.PooledBuffer",
     ];
 
     private static readonly string[] BannedTypes =
