@@ -54,10 +54,12 @@ internal readonly record struct RemoteResult<TResponse>
     /// <summary>Gets whether the caller's token ended the call.</summary>
     public bool IsCancelled { get; init; }
 
-    /// <summary>Records that the client itself had no capacity for the last attempt.</summary>
-    public RemoteResult<TResponse> NotSent(string detail) => this with
-    {
-        Failure = new(StatusCode.ResourceExhausted, detail) { WasNeverSent = true },
-        Error = new() { Reason = RejectReason.Overloaded },
-    };
+    /// <summary>Records that the client itself had no capacity for the last attempt. If the attempts before it used up
+    /// the time because there was no leader, that remains the cause.</summary>
+    public RemoteResult<TResponse> NotSent(string detail) =>
+        Error is { Reason: RejectReason.NoQuorum or RejectReason.NotLeader } ? this : this with
+        {
+            Failure = new(StatusCode.ResourceExhausted, detail) { WasNeverSent = true },
+            Error = new() { Reason = RejectReason.Overloaded },
+        };
 }

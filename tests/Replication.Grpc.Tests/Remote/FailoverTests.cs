@@ -109,6 +109,22 @@ public sealed class FailoverTests : IAsyncLifetime
     }
 
     [Theory]
+    [InlineData(1)]
+    [InlineData(300_000)]
+    public async Task A_write_of_any_size_reports_a_lost_quorum(int bytes)
+    {
+        _one.Host.OnWrite = () => MemoryHost.Rejected(RejectReason.NoQuorum, leader: 0);
+        ReplicationClientOptions options = new() { CallTimeout = TimeSpan.FromSeconds(4) };
+        options.Endpoints.Add(_one.Address);
+        using ReplicationClient client = new(options, loggers: null, _time, new HostResolver(_ => _dns));
+
+        KeyValueWriteResult result = await client.KeyValueStore(MemoryHost.Group)
+            .TryPutAsync(Key, new byte[bytes]).AsTask().WaitAsync(Patience);
+
+        Assert.Equal((WriteOutcome.Rejected, RejectReason.NoQuorum), (result.Outcome, result.Reason));
+    }
+
+    [Theory]
     [InlineData(false, true, 2)]
     [InlineData(false, null, 2)]
     [InlineData(null, true, 1)]
