@@ -39,7 +39,7 @@ jobs:
       - run: dotnet test Replication.sln
         if: ${{ !cancelled() }}
         env:
-          # On Linux, .ci/run has the large tests.
+          # On Linux, the nightly full job has the large tests.
           TEST_SIZE: ${{ matrix.os == 'ubuntu-latest' && 'Quick' || 'Full' }}
       - run: dotnet build Replication.sln
         if: ${{ !cancelled() }}
