@@ -42,25 +42,22 @@ public class PageTests
         Assert.Matches("Gets.*MISSED.*\n.*shell.*met", PageText.Targets(_results));
 
     [Fact]
-    public void A_standby_is_compared_with_its_primary_and_each_table_names_its_own_baseline()
+    public void A_standby_is_compared_with_its_primary()
     {
-        Dictionary<string, List<double>> samples = new() { ["standby-log/rpo/replication"] = [2.5] };
-        foreach (string build in new[] { "replication", "baseline" })
-        {
-            samples[$"standby-log/writes/{build}"] = [100];
-            samples[$"standby-log/backlog/{build}"] = [80];
-            samples[$"standby-log/copy/{build}"] = [40];
-        }
-
         PageResults results = new(new()
         {
-            ["standby-log"] = new("commit a", 0, samples) { Baseline = "0.4" },
-            ["cold"] = new("commit b", 0, new() { ["cold/baseline"] = [1] }),
+            ["standby-log"] = new("commit a", 0, new()
+            {
+                ["standby-log/rpo/replication"] = [2.5],
+                ["standby-log/writes/replication"] = [100],
+                ["standby-log/backlog/replication"] = [80],
+                ["standby-log/copy/replication"] = [40],
+            }),
         });
 
-        Assert.Matches(
-            @"(?s)Log \| Replication \| 100 \| 80 \| 0.80 \| 40 \| 0.50 \| 2.50 \|\n\| +\| Release 0.4 .*Release 0.3",
-            PageText.Render("<!-- generated: standby --><!-- end --><!-- generated: release --><!-- end -->", results));
+        Assert.Contains(
+            "| Log | 100 | 80 | 0.80 | 40 | 0.50 | 2.50 |",
+            PageText.Render("<!-- generated: standby --><!-- end -->", results), StringComparison.Ordinal);
         Assert.Matches("backlog.*met.*\n.*first copy.*MISSED.*\n.*RPO.*MISSED", PageText.Targets(results));
     }
 

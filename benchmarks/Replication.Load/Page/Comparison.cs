@@ -28,18 +28,6 @@ internal sealed record Comparison(string Label, string Figure, string Other, dou
         }),
     ];
 
-    public static Comparison[] Release { get; } =
-    [
-        WithBaseline("Unary gets/s, 256 clients", "release-get", 0.9),
-        WithBaseline("Unary puts/s, 256 clients", "release-put", 0.9),
-        WithBaseline("Pipelined puts/s, 256 in flight", "release-256", 0.9),
-        WithBaseline("Pipelined puts/s, 4,096 in flight", "release-4096", 0.9),
-        WithBaseline("Overwrites/s with data ten times the cache and 0.5 ms injected into each read", "cold", 0.9),
-        WithBaseline("Overwrites/s of 3,000,000 keys, from 5 s after their load", "large-put", 0.9),
-        WithBaseline("The same, after 25 s of overwrites", "large-put-later", 0.9),
-        WithBaseline("Peak memory of a node after those, MiB", "write-memory", 0) with { IsTime = true },
-    ];
-
     public static Comparison[] Etcd { get; } =
     [
         WithEtcd("Puts/s, 1 client", "put-1", 1.8),
@@ -111,17 +99,25 @@ internal sealed record Comparison(string Label, string Figure, string Other, dou
     /// </summary>
     public static Comparison[] Progress { get; } =
     [
-        WithBaseline("Pipelined puts/s, against the last release", "pipelined", 1.7),
-        WithBaseline("256-byte appends/s, against the last release", "append", 2),
-        WithBaseline("Records replayed/s, against the last release", "replay", 0.9),
+        WithBaseline("Unary gets/s, 256 clients", "release-get", 0.9),
+        WithBaseline("Unary puts/s, 256 clients", "release-put", 0.9),
+        WithBaseline("Pipelined puts/s, 256 in flight", "release-256", 0.9),
+        WithBaseline("Pipelined puts/s, 4,096 in flight", "release-4096", 0.9),
+        WithBaseline("Overwrites/s with data ten times the cache and 0.5 ms injected into each read", "cold", 0.9),
+        WithBaseline("Overwrites/s of 3,000,000 keys, from 5 s after their load", "large-put", 0.9),
+        WithBaseline("The same, after 25 s of overwrites", "large-put-later", 0.9),
+        WithBaseline("Peak memory of a node after those, MiB", "write-memory", 0) with { IsTime = true },
+        WithBaseline("Pipelined puts/s", "pipelined", 1.7),
+        WithBaseline("256-byte appends/s", "append", 2),
+        WithBaseline("Records replayed/s", "replay", 0.9),
+        .. CopiedData.All.Select(data => WithBaseline($"{data.Label}: a standby's backlog", $"{data.Name}/backlog", 0)),
         .. from medium in LargeRecordsPart.Media
            from size in LargeRecordsPart.SizesKiB
-           select WithBaseline(
-               $"MB/s of {size} KiB records{medium.Label}, against the last release", $"{medium.Figure}-{size}", 0),
+           select WithBaseline($"MB/s of {size} KiB records{medium.Label}", $"{medium.Figure}-{size}", 0),
         .. from distance in LatencyPart.Distances
            from load in LatencyPart.Loads
            let figure = $"{distance.Name}-{load.Name}"
-           select new Comparison($"{distance.Label}: {load.Label}, median against the last release",
+           select new Comparison($"{distance.Label}: {load.Label}, median",
                $"{figure}/replication/p50", $"{figure}/baseline/p50", 0.95, IsTime: true),
     ];
 

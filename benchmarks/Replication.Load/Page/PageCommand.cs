@@ -68,7 +68,7 @@ internal static class PageCommand
             partStop.CancelAfter(limit / 4);
             if (await PartProcess.RunAsync(name, tool, baseline, isSmoke, only, partStop.Token) is { } result)
             {
-                results.Parts[name] = result with { Source = source, Baseline = Baseline };
+                results.Parts[name] = result with { Source = source };
                 missing.Remove(name);
                 Write(root, results);
             }

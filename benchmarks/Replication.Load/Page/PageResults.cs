@@ -9,9 +9,6 @@ internal sealed record PartResult(string Source, double? StealShare, Dictionary<
 {
     /// <summary>Gets the versions of the other systems.</summary>
     public List<string> Versions { get; init; } = [];
-
-    /// <summary>Gets the release behind the figures named <c>baseline</c>.</summary>
-    public string Baseline { get; init; } = "0.3";
 }
 
 /// <summary>The latest results of all parts. A figure that was not measured is NaN.</summary>
@@ -34,11 +31,6 @@ internal sealed class PageResults(SortedDictionary<string, PartResult> parts)
 
     public double[] Samples(string figure) =>
         [.. parts.Values.SelectMany(part => part.Samples.GetValueOrDefault(figure, []))];
-
-    /// <summary>Names the releases that some figures were compared with.</summary>
-    public string BaselineOf(params IEnumerable<string> figures) => "Release " + string.Join(" or ", parts.Values
-        .Where(part => figures.Any(part.Samples.ContainsKey)).Select(part => part.Baseline).Distinct().Order()
-        .DefaultIfEmpty(PageCommand.Baseline));
 
     /// <summary>Divides one figure by another, pass by pass.</summary>
     public double[] Ratios(string figure, string other) => [.. Samples(figure).Zip(Samples(other), (a, b) => a / b)];

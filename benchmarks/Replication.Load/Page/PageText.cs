@@ -24,8 +24,9 @@ internal static class PageText
     private static IEnumerable<string> RatioTargets(PageResults results) =>
         from row in Comparison.Etcd.Concat([.. Comparison.Variants, .. Comparison.Streams, .. Comparison.Embedded])
             .Concat([.. Comparison.Watchers, .. Comparison.Encryption, .. Comparison.EtcdApi, .. Comparison.Lists])
-            .Concat([.. Comparison.Distant, .. Comparison.Standby, .. Comparison.Release, .. Comparison.LargeRecords])
-            .Concat(Comparison.Progress)
+            .Concat([.. Comparison.Standby, .. Comparison.LargeRecords])
+            .Concat(Comparison.Distant.Concat(Comparison.Progress)
+                .Select(row => row with { Label = $"{row.Label}, against the last release" }))
         let ratios = row.Ratios(results)
         where ratios is not []
         let ratio = PageResults.Median(ratios)
@@ -36,9 +37,9 @@ internal static class PageText
     {
         "source" => results.Parts.Count == 0 ? "No results are stored." : Source(results),
         "latency" => results.Parts.ContainsKey(block) ? Latency(results) : Missing,
-        "distant" => CompareWithBaseline("From 60 ms away", Comparison.Distant, results),
+        "distant" => Table(
+            "From 60 ms away | Replication", Comparison.Distant.Select(row => $"{row.Label} | {Whole(row, results)}")),
         "standby" => Standby(results),
-        "release" => CompareWithBaseline("Workload", Comparison.Release, results),
         "etcd" => Compare("Workload | Replication | etcd", Comparison.Etcd, results)
             + Chart(results, "puts", "Throughput against p99 latency", Charts.LatencyFile),
         "etcd-api" => Compare("Workload | Replication | etcd", Comparison.EtcdApi, results) + "\n\n"
@@ -77,24 +78,22 @@ internal static class PageText
                 + $"| {ratios.Min():N2} to {ratios.Max():N2}"
             : $"{row.Label} | {Missing} | | |"));
 
-    private static string CompareWithBaseline(string header, Comparison[] rows, PageResults results) =>
-        Compare($"{header} | Replication | {results.BaselineOf(rows.Select(row => row.Other))}", rows, results);
+    private static string Whole(Comparison row, PageResults results) =>
+        results.Samples(row.Figure) is [] ? Missing : $"{results[row.Figure]:N0}";
 
     private static string Standby(PageResults results)
     {
         return Table(
-            "Data | Build | Writes/s | Backlog/s | Of the writes | First copy/s | Of the backlog | Highest RPO, s",
-            CopiedData.All.SelectMany(data => new[]
-            {
-                Row($"{data.Label} | Replication", data.Name, "replication"),
-                Row($" | {results.BaselineOf($"{data.Name}/writes/baseline")}", data.Name, "baseline"),
-            }));
+            "Data | Writes/s | Backlog/s | Of the writes | First copy/s | Of the backlog | Highest RPO, s",
+            CopiedData.All.Select(data => $"{data.Label} | {Row(data.Name)}"));
 
-        string Row(string label, string part, string build)
+        string Row(string part)
         {
-            string[] figures = [$"{part}/writes/{build}", $"{part}/backlog/{build}", $"{part}/copy/{build}"];
-            return !results.Parts.ContainsKey(part) ? $"{label} | {Missing} | | | | |"
-                : $"{label} | {results[figures[0]]:N0} | {Cells(1)} | {Cells(2)} | {results[$"{part}/rpo/{build}"]:N2}";
+            string[] figures = [Figure("writes"), Figure("backlog"), Figure("copy")];
+            return !results.Parts.ContainsKey(part) ? $"{Missing} | | | | |"
+                : $"{results[figures[0]]:N0} | {Cells(1)} | {Cells(2)} | {results[Figure("rpo")]:N2}";
+
+            string Figure(string name) => $"{part}/{name}/replication";
 
             string Cells(int at) =>
                 $"{results[figures[at]]:N0} | {PageResults.Median(results.Ratios(figures[at], figures[at - 1])):N2}";
@@ -103,14 +102,12 @@ internal static class PageText
 
     private static string Latency(PageResults results)
     {
-        string baseline = results.BaselineOf(results.Parts["latency"].Samples.Keys.Except(["flush-ms", "failed"]));
-        return Table($"Nodes, injected round trip | Call | Replication | etcd | {baseline}",
+        return Table("Nodes, injected round trip | Call | Replication | etcd",
             from distance in LatencyPart.Distances
             from load in LatencyPart.Loads
             let figure = $"{distance.Name}-{load.Name}"
             select $"{(load == LatencyPart.Loads[0] ? $"{distance.Label}, {distance.RoundTrip} ms" : "")} "
-                + $"| {load.Label} | {Cell(figure + "/replication")} | {Cell(figure + "/etcd")} "
-                + $"| {Cell(figure + "/baseline")}");
+                + $"| {load.Label} | {Cell(figure + "/replication")} | {Cell(figure + "/etcd")}");
 
         string Cell(string figure) => $"{results[figure + "/p50"]:N1} ({results[figure + "/p99"]:N1})";
     }
