@@ -41,6 +41,9 @@ internal sealed class MappingCheck(NpgsqlConnection connection, SqlTable table, 
     private static bool ReadsAllRows(string plan) =>
         Has(plan, "Seq Scan") || (Has(plan, "Index Name") && !Has(plan, "Index Cond"));
 
+    // A view of constants has no table to index.
+    private static int CountSorts(string plan) => Has(plan, "Relation Name") ? plan.AsSpan().Count("\"Sort\"") : 0;
+
     private string? TypeProblem()
     {
         string type = Shape.Types.Key;
@@ -69,14 +72,26 @@ internal sealed class MappingCheck(NpgsqlConnection connection, SqlTable table, 
         (string sql, NpgsqlParameter key) = queries.Get(page.From);
         bool forGets = ReadsAllRows(await ExplainAsync(new(sql) { Parameters = { key } }, token).ConfigureAwait(false));
 
-        // A merge of runs always sorts its few candidates.
+        // A merge of runs always sorts its few candidates, so its plan does not show whether the runs are in order.
         string scan = await ExplainAsync(queries.Scan(page, []), token).ConfigureAwait(false);
-        bool forScans = ReadsAllRows(scan) || (!queries.MergesRuns && Has(scan, "Relation Name") && Has(scan, "Sort"));
-        return forGets || forScans
-            ? $"Every {(forGets ? "get" : "page of a scan")} reads all of {table.Name}, because no index suits it. "
-                + await AdviceAsync(token).ConfigureAwait(false)
-            : null;
+        bool lacksOrder = await LacksOrderAsync(token).ConfigureAwait(false);
+        bool forScans = ReadsAllRows(scan) || (queries.MergesRuns ? lacksOrder : CountSorts(scan) > 0);
+
+        // A get may still be fast with a hash index, or with a skip scan over few distinct values.
+        string? problem = forGets ? $"Every get reads all of {table.Name}, because no index suits it."
+            : !forScans ? null
+            : lacksOrder ? $"Every get and every page of a scan may read all of {table.Name}, because no index "
+                + $"supplies its rows in the order of {table.KeyName}."
+            : $"Every page of a scan reads all of {table.Name}, because no index suits it.";
+        return problem is null ? null : $"{problem} {await AdviceAsync(token).ConfigureAwait(false)}";
     }
+
+    // An index on (tenant, id) takes a condition on id, but checks it against every entry, or since PostgreSQL 18
+    // searches once for each tenant. The plan shows neither. An index finds a key in one search if it also supplies
+    // the keys in order, as that one does for a view of one tenant. A view may need sorts of its own.
+    private async Task<bool> LacksOrderAsync(CancellationToken token) =>
+        CountSorts(await ExplainAsync(new(queries.FirstRow(inKeyOrder: true)), token).ConfigureAwait(false))
+        > CountSorts(await ExplainAsync(new(queries.FirstRow(inKeyOrder: false)), token).ConfigureAwait(false));
 
     private async Task<string> AdviceAsync(CancellationToken token)
     {

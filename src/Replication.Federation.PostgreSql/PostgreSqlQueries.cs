@@ -139,6 +139,10 @@ internal sealed partial class PostgreSqlQueries
         }
     }
 
+    /// <summary>Selects any one row, or the first in the order of the index that gets use.</summary>
+    public string FirstRow(bool inKeyOrder) => _table.Select(
+        "1", $"{_key} IS NOT NULL", !inKeyOrder ? "1" : Shape.Order == KeyOrder.Text ? $"{_key}::text" : _key, 1);
+
     /// <summary>Selects whether a row has a NULL or empty key, through the index that scans use.</summary>
     public string HasUnmappedRow() => "SELECT EXISTS (" + _table.Select(
         "1", MergesRuns || Shape.Order == KeyOrder.Uuid ? $"{_key} IS NULL" : $"({_text} IS NULL OR {_text} = '')", "1",

@@ -17,7 +17,7 @@ public sealed class PostgreSqlSourceOptions : SqlSourceOptions
     public string? Schema { get; set; }
 
     /// <summary>Gets or sets whether the rows are a copy that may lag, and so offer only a consistent prefix.</summary>
-    /// <remarks>Every read detects a physical standby even without this. It cannot detect a logical replica or a
-    /// materialized view.</remarks>
+    /// <remarks>Every read detects a physical standby even without this. It cannot detect a logical replica, a
+    /// materialized view or a foreign table that lags.</remarks>
     public bool Standby { get; set; }
 }

@@ -30,7 +30,9 @@ internal sealed partial record TableShape
     private const uint Bytea = 17, Text = 25, Varchar = 1043;
 
     // A view reads its tables with its owner's rights, unless it has security_invoker. Row-level security hides
-    // nothing from a role that has the policy USING (true) and no restrictive one.
+    // nothing from a role that has the policy USING (true) and no restrictive one. It does not apply to the
+    // partitions and children that are read through their parent, but each of them may be a copy. A subscription
+    // can also fill a partition through its parent.
     private const string Catalog = """
         WITH RECURSIVE me AS (SELECT oid FROM pg_roles WHERE rolname = current_user),
         used (rel, reader) AS (
@@ -43,7 +45,11 @@ internal sealed partial record TableShape
             FROM used JOIN pg_class v ON v.oid = used.rel AND v.relkind = 'v'
             JOIN pg_rewrite w ON w.ev_class = v.oid AND w.ev_type = '1'
             JOIN pg_depend d ON d.classid = 'pg_rewrite'::regclass AND d.objid = w.oid
-                AND d.refclassid = 'pg_class'::regclass AND d.refobjid <> v.oid)
+                AND d.refclassid = 'pg_class'::regclass AND d.refobjid <> v.oid),
+        stored (rel) AS (
+            SELECT rel FROM used
+            UNION
+            SELECT inhrelid FROM stored JOIN pg_inherits ON inhparent = stored.rel)
         SELECT m.oid::int8, m.relkind::text, m.relhassubclass, row_security_active(m.oid),
             (SELECT min(c.oid::regclass::text)
                 FROM used JOIN pg_class c ON c.oid = used.rel JOIN pg_roles r ON r.oid = used.reader
@@ -53,9 +59,9 @@ internal sealed partial record TableShape
                     FROM pg_policy, LATERAL (SELECT coalesce(pg_get_expr(polqual, polrelid) = 'true', false)) a (allows)
                     WHERE polrelid = c.oid AND polcmd IN ('r', '*') AND EXISTS (SELECT FROM unnest(polroles) g (id)
                         WHERE CASE WHEN id = 0 THEN true ELSE pg_has_role(r.oid, id, 'USAGE') END)) IS NOT TRUE),
-            EXISTS (SELECT FROM used JOIN pg_class c ON c.oid = used.rel WHERE c.relkind IN ('m', 'f') OR c.oid IN (
-                SELECT srrelid FROM pg_subscription_rel
-                UNION ALL SELECT pg_partition_ancestors(srrelid)::oid FROM pg_subscription_rel)),
+            EXISTS (SELECT FROM stored JOIN pg_class c ON c.oid = stored.rel WHERE c.relkind IN ('m', 'f'))
+                OR EXISTS (SELECT FROM pg_subscription_rel WHERE srrelid IN (
+                    SELECT rel FROM stored UNION ALL SELECT pg_partition_ancestors(rel)::oid FROM used)),
             m.relrowsecurity
         FROM pg_class m WHERE m.oid = $1::regclass
         """;
@@ -84,7 +90,7 @@ internal sealed partial record TableShape
     /// <summary>Gets a table whose row-level security may hide rows from this user; null if there is none.</summary>
     public string? HidingTable { get; private init; }
 
-    /// <summary>Gets whether rows come from a materialized view, a subscription or a foreign table.</summary>
+    /// <summary>Gets whether any rows come from a materialized view, a subscription or a foreign table.</summary>
     public bool IsDerived { get; private init; }
 
     public static async Task<TableShape> LoadAsync(NpgsqlConnection connection, SqlTable table, CancellationToken token)

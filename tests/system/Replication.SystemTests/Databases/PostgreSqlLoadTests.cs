@@ -114,6 +114,51 @@ public sealed class PostgreSqlLoadTests(PostgreSqlServer server) : IAsyncLifetim
         }
     }
 
+    // With few tenants, PostgreSQL 18 plans a skip scan.
+    [Theory]
+    [InlineData("bigint", SqlKeyType.Integer, "n", 3)]
+    [InlineData("bigint", SqlKeyType.Integer, "n", 1000)]
+    [InlineData("numeric(20)", SqlKeyType.Integer, "n", 3)]
+    [InlineData("date", SqlKeyType.Text, "current_date + n", 3)]
+    [InlineData("text", SqlKeyType.Text, "n", 3)]
+    [InlineData("uuid", SqlKeyType.Uuid, "md5(n::text)::uuid", 3)]
+    public async Task An_index_that_starts_with_another_column_serves_only_a_view_that_fixes_it(
+        string column, SqlKeyType type, string key, int tenants)
+    {
+        await server.ExecuteAsync($"""
+            CREATE TABLE load.t (tenant int, k {(column is "text" ? "text COLLATE \"C\"" : column)}, v text,
+                PRIMARY KEY (tenant, k));
+            INSERT INTO load.t SELECT n % {tenants}, {key} FROM generate_series(1, 1000) AS n; ANALYZE load.t;
+            CREATE VIEW load.one AS SELECT * FROM load.t WHERE tenant = 1;
+            CREATE VIEW load.most AS SELECT * FROM load.t WHERE tenant > 0
+            """);
+        PostgreSqlSource source = Source("t", type: type), most = Source("most", type: type);
+
+        string problem = Assert.Single(await source.CheckAsync());
+
+        Assert.StartsWith("Every get", problem);
+        Assert.StartsWith("Every get", Assert.Single(await most.CheckAsync()));
+        Assert.Empty(await Source("one", type: type).CheckAsync());
+        await server.ExecuteAsync(problem.Split(": ")[1]);
+        Assert.Empty(await source.CheckAsync());
+        Assert.Empty(await most.CheckAsync());
+    }
+
+    [Theory]
+    [InlineData(true, "CREATE INDEX ON load.u (tenant); CREATE VIEW load.t AS SELECT * FROM load.u WHERE tenant = 1")]
+    [InlineData(true, "CREATE INDEX ON load.u (tenant, k); CREATE TABLE load.t (tenant int, k int PRIMARY KEY); "
+        + "ALTER TABLE load.u ALTER k SET NOT NULL, INHERIT load.t")]
+    [InlineData(false, "CREATE INDEX ON load.u (k, tenant); ALTER TABLE load.u RENAME TO t")]
+    [InlineData(false, "CREATE INDEX ON load.u (k); CREATE VIEW load.t AS "
+        + "SELECT k, latest FROM load.u, LATERAL (SELECT tenant FROM load.u o WHERE o.k = u.k + 1 "
+        + "ORDER BY tenant LIMIT 1) AS l (latest)")]
+    public async Task A_check_needs_the_key_in_an_index_of_every_table_that_supplies_it(bool warns, string setup)
+    {
+        await server.ExecuteAsync($"CREATE TABLE load.u (tenant int, k int); {setup}");
+
+        Assert.Equal(warns ? 1 : 0, (await Source("t", type: SqlKeyType.Integer).CheckAsync()).Count);
+    }
+
     // row_to_json calls a type's cast to json, which counts the rows.
     private Task<object?> CreateCountedTableAsync(int valueBytes) => server.ExecuteAsync($"""
         CREATE TYPE load.counter AS ENUM ('x');

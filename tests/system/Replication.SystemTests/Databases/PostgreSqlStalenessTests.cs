@@ -131,6 +131,49 @@ public sealed class PostgreSqlStalenessTests : IAsyncLifetime
         }
     }
 
+    [Fact]
+    [Trait("Size", "Full")]
+    public async Task Staleness_is_unknown_if_any_partition_or_child_has_the_rows_of_another_server()
+    {
+        const string Columns = "(k text COLLATE \"C\", v text)";
+        await _primary.ExecuteAsync("CREATE DATABASE origin");
+        await _primary.ExecuteAsync(
+            $"CREATE TABLE copied {Columns}; CREATE TABLE routed {Columns}; CREATE PUBLICATION p FOR ALL TABLES",
+            database: "origin");
+        await _primary.ExecuteAsync($"""
+            ALTER DEFAULT PRIVILEGES GRANT SELECT ON TABLES TO reader;
+            CREATE EXTENSION postgres_fdw;
+            CREATE SERVER far FOREIGN DATA WRAPPER postgres_fdw
+                OPTIONS (host '127.0.0.1', port '{_primary.Port}', dbname 'origin');
+            CREATE USER MAPPING FOR reader SERVER far OPTIONS (user 'postgres', password_required 'false');
+
+            CREATE TABLE root {Columns} PARTITION BY RANGE (k);
+            CREATE TABLE near PARTITION OF root FOR VALUES FROM (MINVALUE) TO ('m') PARTITION BY RANGE (k);
+            CREATE TABLE near_leaf PARTITION OF near DEFAULT;
+            CREATE TABLE middle PARTITION OF root DEFAULT PARTITION BY RANGE (k);
+            CREATE FOREIGN TABLE far_leaf PARTITION OF middle DEFAULT SERVER far OPTIONS (table_name 'copied');
+            CREATE VIEW over_root AS TABLE root;
+
+            CREATE TABLE ancestor {Columns}; CREATE TABLE parent () INHERITS (ancestor);
+            CREATE FOREIGN TABLE far_child () INHERITS (parent) SERVER far OPTIONS (table_name 'copied');
+
+            CREATE TABLE above {Columns}; CREATE TABLE copied () INHERITS (above);
+            CREATE TABLE routed {Columns} PARTITION BY RANGE (k); CREATE TABLE below PARTITION OF routed DEFAULT;
+            CREATE SUBSCRIPTION s CONNECTION 'host=127.0.0.1 port={_primary.Port} dbname=origin user=postgres'
+                PUBLICATION p WITH (create_slot = false, slot_name = NONE, enabled = false)
+            """);
+        await _standby.FollowAsync(_primary.Port);
+        await using PostgreSqlSource local = Source(_standby, options => options.Table = "near");
+        await UntilAsync(async () => await TryGetAsync(local, Loose) is not null);
+
+        foreach (string table in (string[])["middle", "root", "over_root", "parent", "ancestor", "above", "below"])
+        {
+            await using PostgreSqlSource source = Source(_standby, options => options.Table = table);
+            Assert.Contains(await source.CheckAsync(), problem => problem.Contains("a foreign table"));
+            Assert.Null(await TryGetAsync(source, Loose));
+        }
+    }
+
     private static string At(params int[] ports) => PostgreSqlServer.At("reader", ports);
 
     private static async Task<KeyValueReadResult?> TryGetAsync(PostgreSqlSource source, ReadConsistency level)
