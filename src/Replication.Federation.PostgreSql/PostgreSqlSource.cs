@@ -6,7 +6,7 @@ namespace Replication.Federation.PostgreSql;
 /// <summary>Reads a PostgreSQL table or view as keys and values. Thread-safe.</summary>
 /// <remarks>A primary serves linearizable reads, and a standby a consistent prefix. A standby whose primary is named
 /// also serves bounded staleness. A failure of the database is a <see cref="ReplicationException"/>.</remarks>
-public sealed class PostgreSqlSource : IFederatedSource, IAsyncDisposable
+public sealed class PostgreSqlSource : IFederatedSource, ITableSource, IAsyncDisposable
 {
     private const string HiddenRows = "PostgreSQL's row-level security may hide rows from the source's user";
 
@@ -54,6 +54,8 @@ public sealed class PostgreSqlSource : IFederatedSource, IAsyncDisposable
 
     /// <inheritdoc/>
     public TimeSpan? Lag => _gauge?.Monitor.Lag;
+
+    SqlTable ITableSource.Table => _table;
 
     /// <inheritdoc/>
     public async ValueTask<KeyValueReadResult> GetAsync(

@@ -6,7 +6,7 @@ namespace Replication.Federation.Sqlite;
 /// <summary>Reads a SQLite table or view as keys and values. Thread-safe.</summary>
 /// <remarks>Reads are linearizable. A failure of the database is a <see cref="ReplicationException"/>, and
 /// a row that the mapping cannot represent a <see cref="NotSupportedException"/>.</remarks>
-public sealed class SqliteSource : IFederatedSource, IAsyncDisposable
+public sealed class SqliteSource : IFederatedSource, ITableSource, IAsyncDisposable
 {
     private const int MaxThreads = 8;
 
@@ -32,6 +32,8 @@ public sealed class SqliteSource : IFederatedSource, IAsyncDisposable
 
     /// <inheritdoc/>
     public SourceCapabilities Capabilities => _role.Capabilities;
+
+    SqlTable ITableSource.Table => _table;
 
     /// <inheritdoc/>
     public async ValueTask<KeyValueReadResult> GetAsync(

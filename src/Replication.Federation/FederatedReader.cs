@@ -3,6 +3,7 @@ using Replication.Access;
 using Replication.Federation.Adapters;
 using Replication.Federation.Routing;
 using Replication.Federation.Scanning;
+using Replication.Patterns.Collections;
 
 namespace Replication.Federation;
 
@@ -172,8 +173,10 @@ public sealed class FederatedReader : IAsyncDisposable
     public IKeyValueReader AsReader(Principal? principal = null) => new PlainReader(this, principal);
 
     /// <summary>Gets the items under a prefix as a read-only collection. It never returns partial results.</summary>
-    /// <remarks>A column matches the member that has its name without underscores, in any case. Writes, watches and
-    /// indexes throw <see cref="NotSupportedException"/>. The items of one call do not share one state. A get throws
+    /// <remarks>A column matches the member that has its name without underscores, in any case. A member without a
+    /// column fails the read with <see cref="System.Text.Json.JsonException"/>, unless it has <c>[JsonIgnore]</c> or
+    /// its constructor parameter has a default value. Writes, watches and indexes throw
+    /// <see cref="NotSupportedException"/>. The items of one call do not share one state. A get throws
     /// <see cref="FederatedReadException"/> for an item that its source skips or may hide.</remarks>
     /// <param name="prefix">The start of the federated keys, usually that of a mount.</param>
     /// <param name="options">The level and the serializer's options.</param>
@@ -182,7 +185,9 @@ public sealed class FederatedReader : IAsyncDisposable
     public JsonCollection<T> AsCollection<T>(
         string prefix, JsonCollectionOptions? options = null, Principal? principal = null)
     {
-        JsonCollection<T> collection = new(new FederatedStore(this, principal), prefix, options ?? new());
+        var codec = ItemCodec<T>.Of(options ?? new());
+        FederatedStore store = new(this, principal, () => codec.Shape);
+        JsonCollection<T> collection = new(CollectionKeys.Of(store, prefix), codec);
         return _mounts.Split(KeyRange.Prefix(prefix)).Any() ? collection : throw new ArgumentException(
             $"No mount covers the prefix '{prefix}', so the collection of {typeof(T).Name} would always be empty. "
                 + $"The mounts have the prefixes '{string.Join("', '", _prefixes)}'.",
@@ -198,6 +203,12 @@ public sealed class FederatedReader : IAsyncDisposable
             await Task.WhenAll(_sources.Values.Select(source => source.DisposeAsync().AsTask())).ConfigureAwait(false);
         }
     }
+
+    internal IFederatedSource SourceOf(string name) => _sources[name].Source;
+
+    /// <summary>Gets a caller's rights without auditing anything; null if there is no policy.</summary>
+    internal StoreRights? RightsOf(Principal? principal) =>
+        _access?.Policy.RightsOf(principal ?? Principal.Anonymous, _store);
 
     /// <summary>As <see cref="Explain"/>, for an operator who need not be allowed to read the key.</summary>
     internal ReadPlan[] PlansOf(ReadOnlyMemory<byte> key, FederatedReadOptions options) =>

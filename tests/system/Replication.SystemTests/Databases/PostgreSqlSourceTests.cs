@@ -1,3 +1,4 @@
+using System.Text.Json;
 using KvProcesses.Processes;
 using Replication.Federation;
 using Replication.Federation.PostgreSql;
@@ -53,6 +54,19 @@ public sealed class PostgreSqlSourceTests(PostgreSqlServer server)
             Source(options => (options.Schema, options.Table, options.ValueColumn) = ("Shop", "it's; $1", column));
         Assert.Equal(expected, await source.GetStringAsync("a"));
         Assert.Equal(expected, (await source.ValuesAsync()).SingleOrDefault());
+    }
+
+    [Fact]
+    public async Task A_collection_refuses_a_member_without_a_column()
+    {
+        await CreateAsync("AS SELECT 'a' AS k, NULL::int AS price");
+        await using FederatedReader reader = SourceChecks.Mount(Source(options => options.ValueColumn = null));
+
+        JsonException error =
+            await Assert.ThrowsAsync<JsonException>(() => reader.AsCollection<Misnamed>("db/").GetAsync("a"));
+
+        Assert.Contains("no column for Misnamed.Cost. Its columns are 'k', 'price'", error.Message);
+        Assert.Equal(new("a", null), (await reader.AsCollection<Priced>("db/").GetAsync("a"))!.Value);
     }
 
     [Fact]
@@ -162,4 +176,8 @@ public sealed class PostgreSqlSourceTests(PostgreSqlServer server)
         change(options);
         return new(options);
     }
+
+    private sealed record Priced(string K, int? Price);
+
+    private sealed record Misnamed(string K, int? Cost);
 }
