@@ -16,7 +16,7 @@ services:
       redis: { condition: service_healthy }
 
   postgresql:
-    image: postgres:15
+    image: postgres:18
     environment:
       POSTGRES_PASSWORD: sample
     healthcheck:
@@ -26,7 +26,7 @@ services:
       retries: 120
 
   redis:
-    image: redis:7
+    image: redis:8
     healthcheck:
       test: [CMD, redis-cli, ping]
       interval: 1s

@@ -33,6 +33,24 @@ public sealed class PostgreSqlProcess(string logFile) : IAsyncDisposable
 
     private string Data => Path.Combine(_directory.Path, "data");
 
+    /// <summary>Gets the command that runs one of PostgreSQL's programs, which refuse to run as root.</summary>
+    /// <param name="name">The program.</param>
+    /// <param name="programs">As <see cref="Programs"/>.</param>
+    public static string[] CommandOf(string name, string? programs = null)
+    {
+        string path = (programs ?? Environment.GetEnvironmentVariable("PATH") ?? "").Split(Path.PathSeparator)
+            .Where(folder => File.Exists(Path.Combine(folder, "initdb")))
+            .Concat(Directory.Exists(DebianPrograms)
+                ? Directory.GetDirectories(DebianPrograms).OrderDescending().Select(each => Path.Combine(each, "bin"))
+                : [])
+            .Select(folder => Path.Combine(folder, name)).FirstOrDefault(File.Exists)
+            ?? throw new InvalidOperationException(
+                $"PostgreSQL's {name} is neither on the PATH nor in {DebianPrograms}. Install the package postgresql.");
+        return Environment.IsPrivilegedProcess
+            ? ["setpriv", "--reuid=postgres", "--regid=postgres", "--clear-groups", "--reset-env", path]
+            : [path];
+    }
+
     /// <summary>Starts a new primary.</summary>
     /// <param name="settings">Lines for <c>postgresql.conf</c>, which standbys inherit.</param>
     /// <exception cref="InvalidOperationException">PostgreSQL is missing or does not start.</exception>
@@ -73,21 +91,7 @@ public sealed class PostgreSqlProcess(string logFile) : IAsyncDisposable
         _directory.Dispose();
     }
 
-    // PostgreSQL does not run as root.
-    private string[] Program(string name)
-    {
-        string path = (Programs ?? Environment.GetEnvironmentVariable("PATH") ?? "").Split(Path.PathSeparator)
-            .Where(folder => File.Exists(Path.Combine(folder, "initdb")))
-            .Concat(Directory.Exists(DebianPrograms)
-                ? Directory.GetDirectories(DebianPrograms).OrderDescending().Select(each => Path.Combine(each, "bin"))
-                : [])
-            .Select(folder => Path.Combine(folder, name)).FirstOrDefault(File.Exists)
-            ?? throw new InvalidOperationException(
-                $"PostgreSQL's {name} is neither on the PATH nor in {DebianPrograms}. Install the package postgresql.");
-        return Environment.IsPrivilegedProcess
-            ? ["setpriv", "--reuid=postgres", "--regid=postgres", "--clear-groups", "--reset-env", path]
-            : [path];
-    }
+    private string[] Program(string name) => CommandOf(name, Programs);
 
     private async Task ReplaceDataAsync(string program, params string[] arguments)
     {

@@ -1,8 +1,9 @@
+using KvProcesses.Processes;
 using Npgsql;
 
 namespace Replication.SystemTests.Databases;
 
-/// <summary>Debian's PostgreSQL, with English as the default collation.</summary>
+/// <summary>The PostgreSQL on the PATH, or else Debian's, with English as the default collation.</summary>
 public sealed class PostgreSqlServer : DatabaseServer, IAsyncLifetime
 {
     public string ConnectionString =>
@@ -69,14 +70,7 @@ public sealed class PostgreSqlServer : DatabaseServer, IAsyncLifetime
         }
     }
 
-    // PostgreSQL does not run as root.
-    private static string[] Program(string name)
-    {
-        string path = Path.Combine(Directory.GetDirectories("/usr/lib/postgresql").Max()!, "bin", name);
-        return Environment.IsPrivilegedProcess
-            ? ["setpriv", "--reuid=postgres", "--regid=postgres", "--clear-groups", "--reset-env", path]
-            : [path];
-    }
+    private static string[] Program(string name) => PostgreSqlProcess.CommandOf(name);
 
     private async Task CreateAsync(string program, params string[] arguments)
     {
