@@ -11,7 +11,8 @@ public interface IReplicatedLog
     string Name { get; }
 
     /// <summary>Gets a view whose writes use a durability level, in place of any earlier level or rule.</summary>
-    /// <remarks>A write that names an unknown link throws <see cref="ArgumentException"/> and has no effect.</remarks>
+    /// <remarks>A write that names an unknown link throws <see cref="KeyValueStoreException"/> and has no effect.
+    /// </remarks>
     IReplicatedLog WithDurability(WriteDurability durability);
 
     /// <summary>Appends a record, which is copied before the call returns.</summary>

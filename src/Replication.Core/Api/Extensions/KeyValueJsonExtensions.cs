@@ -12,7 +12,7 @@ namespace Replication;
 /// as <c>int?</c>, to tell an absent key from a default value. The default options also store public fields.
 /// An update keeps the members that its type does not know. A write that does not read back equal
 /// throws <see cref="NotSupportedException"/>.
-/// Enumerations and watches skip the library's <c>_locks/</c>, <c>_elections/</c>,
+/// Enumerations and watches skip the library's <c>_locks/</c>, <c>_elections/</c>, <c>_queues/</c>,
 /// <c>_seeded/</c>, <c>_outbox/</c>, <c>_handled/</c> and <c>_cache/</c> keys, unless the prefix starts with one of
 /// these.</remarks>
 public static class KeyValueJsonExtensions
