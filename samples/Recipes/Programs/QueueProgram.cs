@@ -44,12 +44,16 @@ public sealed record Release(string Seat);
 public sealed class Releaser(JsonCollection<string> holds) : IQueueHandler<Release>
 {
     public async ValueTask HandleAsync(QueueMessage<Release> message, CancellationToken cancellationToken) =>
-        await holds.TransactAsync(tx =>
+        await holds.TransactAsync(async tx =>
         {
-            tx.Delete(holds, message.Value.Seat);
-            tx.Increment("released");
+            if (await tx.GetAsync(holds, message.Value.Seat) is not null)
+            {
+                tx.Delete(holds, message.Value.Seat);
+                tx.Increment("released");
+            }
+
             tx.Complete(message); // So the transaction commits once.
-            return Task.FromResult(tx.Commit());
+            return tx.Commit();
         }, cancellationToken);
 }
 // end

@@ -18,7 +18,7 @@ internal sealed class ClientContext
     ];
 
     private static readonly Option<string> StoreOption = CommandLine.Option(
-        "--store", "NAME", "the store (default: kv for keys and links, otherwise all)",
+        "--store", "NAME", "the store (default: kv for keys, queues and links, otherwise all)",
         text => text.Length > 0 ? text : throw new FormatException("a name is expected"));
 
     private static readonly Option<TimeSpan?> TimeoutOption = CommandLine.Option<TimeSpan?>(

@@ -1,6 +1,4 @@
 using System.Text.Json;
-using System.Text.Json.Serialization;
-using System.Text.Json.Serialization.Metadata;
 using Replication.Values;
 
 namespace Replication.Federation.Adapters;
@@ -21,12 +19,7 @@ internal static class RowColumns
             return;
         }
 
-        JsonShape shape = declared.DerivedFor(json) ?? declared;
-        ShapeMember[] missing =
-        [
-            .. shape.Members.Except(json.EnumerateObject().Select(column => shape.Find(column.Name)))
-                .OfType<ShapeMember>().Where(member => NeedsColumn(member, shape)),
-        ];
+        ShapeMember[] missing = MissingMembers.In(json, declared.DerivedFor(json) ?? declared);
         if (missing.Length > 0)
         {
             IEnumerable<string> columns = declared.Model.ParseOwn(row.ToArray()).EnumerateObject().Select(c => c.Name);
@@ -36,11 +29,4 @@ internal static class RowColumns
                 + "mark it with [JsonIgnore], or give its constructor parameter a default value.");
         }
     }
-
-    // A condition such as WhenWritingNull also says that the member may be absent.
-    private static bool NeedsColumn(ShapeMember member, JsonShape owner) =>
-        member is { IsAssigned: true, IsExtensionData: false }
-        && owner.Info!.Properties.FirstOrDefault(each => each.Name == member.Name) is JsonPropertyInfo property
-        && property.AssociatedParameter?.HasDefaultValue != true
-        && PrivateState.ConditionOf(property.AttributeProvider) is null or JsonIgnoreCondition.Never;
 }

@@ -1,5 +1,6 @@
 using System.Collections.Concurrent;
 using System.Diagnostics;
+using System.Text.Json.Nodes;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Replication.Patterns.Queues;
@@ -195,6 +196,62 @@ public sealed class QueueTests(SharedCluster.Nodes cluster) : QueueTestBase
     }
 
     [Fact]
+    public async Task A_refused_transaction_fails_the_attempt_unless_the_handler_goes_on()
+    {
+        Data = await cluster.ResetAsync(remote: true);
+        string[] values = ["ignores", "recovers", "aborts"];
+        await Task.WhenAll(values.Select(value => Work.EnqueueAsync(value, value)));
+
+        Consume(
+            async (message, token) =>
+            {
+                await Counts.TransactAsync(
+                    tx =>
+                    {
+                        tx.Replace(Counts, "absent", 1);
+                        tx.Complete(message);
+                        return Task.FromResult(message.Value == "aborts" ? tx.Abort("No.") : tx.Commit());
+                    },
+                    token);
+                await (message.Value == "recovers" ? CountAsync(message) : Task.CompletedTask);
+            },
+            options => options.MaxRetries = 1);
+
+        await ForAsync(KeysAsync, keys => keys == "Dead:ignores Message:ignores");
+        DeadMessage dead = await Work.ListDeadAsync().SingleAsync();
+        Assert.Equal((2, "recovers=1"), (dead.Attempts, await CountsAsync()));
+        Assert.Contains("refused with NotFound for 'counts/absent'", dead.Error);
+    }
+
+    [Fact]
+    public async Task A_message_with_a_renamed_member_is_kept_and_other_changes_of_its_type_are_accepted()
+    {
+        Data = await cluster.ResetAsync(remote: true);
+        (string Id, string Json)[] messages =
+        [
+            ("added", """{"to":"a"}"""),
+            ("removed", """{"to":"r","cents":1,"parts":[],"old":2}"""),
+            ("renamed", """{"to":"x","amount":1,"parts":[]}"""),
+            ("within", """{"to":"x","cents":1,"parts":[{"to":"y","amount":1,"parts":[]}]}"""),
+        ];
+        JsonQueue<JsonNode> sender = new(Data, "work");
+        await Task.WhenAll(messages.Select(each => sender.EnqueueAsync(JsonNode.Parse(each.Json)!, each.Id)));
+        using CancellationTokenSource stop = new();
+
+        Task run = new JsonQueue<Payment>(Data, "work").ConsumeAsync(
+            (message, token) => NoteAsync(new() { Id = message.Id, Value = message.Value.To }, token),
+            new() { MaxRetries = 0 }, stop.Token);
+        await ForAsync(KeysAsync, keys => keys == "Dead:renamed Dead:within Message:renamed Message:within");
+        await stop.CancelAsync();
+        await run;
+
+        Assert.Equal(["a", "r"], Seen.Order());
+        Assert.All(
+            await Work.ListDeadAsync().ToArrayAsync(),
+            dead => Assert.Matches("no value for .*Cents.*unknown member 'amount'", dead.Error));
+    }
+
+    [Fact]
     public async Task The_handler_of_an_inbox_enqueues_in_its_batch()
     {
         Data = await cluster.ResetAsync(remote: true);
@@ -275,6 +332,8 @@ public sealed class QueueTests(SharedCluster.Nodes cluster) : QueueTestBase
         await app.StopAsync();
         Assert.Equal("", await KeysAsync());
     }
+
+    public sealed record Payment(string To, long Cents, Payment[] Parts, string Note = "");
 
     private sealed class Tracer(ConcurrentQueue<string> seen) : IQueueHandler<string>, IDisposable
     {

@@ -133,7 +133,7 @@ internal static class QueueCommands
             throw new NodeException(
                 ExitCode.KeyNotFound,
                 $"Queue '{queue.Keys.Name}' has no {subject} '{DataText.Printable(only)}'. See 'replication queue "
-                + $"dead {queue.Keys.Name}'.");
+                + $"dead {queue.Keys.Name} --store {context.StoreName ?? "kv"}'.");
         }
 
         context.Print($"Messages {effect}: {count}.", new() { ["outcome"] = effect, ["count"] = count });

@@ -127,10 +127,19 @@ public sealed class JsonQueue<T>
     private QueueMessage<T> Open(MessageClaim claim, StoredMessage message) => new()
     {
         Id = claim.Id,
-        Value = Contract.Read<T>(message.Data, "a message of queue", Name)
-            ?? throw new JsonException($"A message of queue '{Name}' is null, not a {typeof(T).Name}."),
+        Value = Read(message.Data),
         Attempt = (message.Failures ?? 0) + 1,
         DueAt = DateTimeOffset.FromUnixTimeMilliseconds(message.Due),
         Completion = new(Queue, claim.Id) { Claim = claim },
     };
+
+    // Completing a message deletes it, and with it the value of a member that was renamed while it waited.
+    private T Read(ReadOnlyMemory<byte> json)
+    {
+        T value = Contract.Read<T>(json, "a message of queue", Name)
+            ?? throw new JsonException($"A message of queue '{Name}' is null, not a {typeof(T).Name}.");
+        return MissingMembers.FindRename(json, Contract.Shape) is not { } rename ? value : throw new JsonException(
+            $"A message of queue '{Name}' has {rename}. If you renamed it, keep the old name with [JsonPropertyName]. "
+            + "Otherwise give the new member's constructor parameter a default value.");
+    }
 }

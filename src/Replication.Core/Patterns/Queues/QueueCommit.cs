@@ -32,6 +32,17 @@ internal sealed class QueueCommit
         return commit;
     }
 
+    /// <summary>Tells the claims of a transaction that did not commit whether the handler or the data decided so.
+    /// </summary>
+    public static void OnNotCommitted(TransactionItem[] items, JsonTransactionResult result)
+    {
+        foreach (MessageClaim claim in items.SelectMany(item => item.Queued).Select(write => write.Claim)
+            .OfType<MessageClaim>())
+        {
+            claim.Refusal = result.Status == JsonWriteStatus.Aborted ? null : result;
+        }
+    }
+
     /// <summary>Learns the store's time, if a message needs it.</summary>
     public async Task PrepareAsync(IKeyValueStore partition, CancellationToken token)
     {

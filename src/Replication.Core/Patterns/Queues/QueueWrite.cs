@@ -44,6 +44,10 @@ internal sealed class MessageClaim(QueueKeys keys, string partition, string id, 
     /// <summary>Gets or sets whether a transaction of the handler has completed it.</summary>
     public bool IsCompleted { get => _isCompleted; set => _isCompleted = value; }
 
+    /// <summary>Gets or sets the result of the last transaction that would have completed it, if a write was refused.
+    /// </summary>
+    public JsonTransactionResult? Refusal { get; set; }
+
     /// <summary>Gets the write that ends it. It must precede the write to the message; see
     /// <see cref="ImportedMessages.CompletedIn"/>.</summary>
     public TxnOperation End => TxnOperation.Delete(Guard.Key);

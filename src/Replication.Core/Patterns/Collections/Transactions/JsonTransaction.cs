@@ -132,7 +132,8 @@ public sealed class JsonTransaction
     /// <summary>Completes the message that a handler has received, so that this transaction commits once for it.
     /// </summary>
     /// <remarks>If the handler has lost its claim, the transaction writes nothing and throws
-    /// <see cref="LockLostException"/>. After this call, the transaction can enqueue the same id again.</remarks>
+    /// <see cref="LockLostException"/>. If one of its writes is refused, the attempt fails and the message is retried.
+    /// After this call, the transaction can enqueue the same id again.</remarks>
     public void Complete<T>(QueueMessage<T> message)
     {
         ArgumentNullException.ThrowIfNull(message);

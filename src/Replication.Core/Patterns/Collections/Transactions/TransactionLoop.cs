@@ -30,7 +30,13 @@ internal sealed class TransactionLoop(
         JsonTransaction? transaction = null;
         try
         {
-            return (await call.RunAsync(store.Name, TryRunAsync).ConfigureAwait(false))!;
+            JsonTransactionResult result = (await call.RunAsync(store.Name, TryRunAsync).ConfigureAwait(false))!;
+            if (!result.Succeeded)
+            {
+                QueueCommit.OnNotCommitted(transaction!.Close().Items, result);
+            }
+
+            return result;
         }
         catch (KeyValueStoreException error) when (error.Error == StoreError.NotMergeable)
         {

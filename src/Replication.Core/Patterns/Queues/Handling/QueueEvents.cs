@@ -9,8 +9,9 @@ internal static partial class QueueEvents
     public static partial void MessageFailed(this ILogger logger, Exception error, string queue, int attempt);
 
     [LoggerMessage(3781, LogLevel.Error,
-        "A message of queue '{Queue}' is dead after attempt {Attempt}. Run 'replication queue dead' to see it.")]
-    public static partial void MessageDied(this ILogger logger, Exception error, string queue, int attempt);
+        "A message is dead after attempt {Attempt}. Run 'replication queue dead {Queue} --store {Store}' to see it.")]
+    public static partial void MessageDied(
+        this ILogger logger, Exception error, int attempt, string queue, string store);
 
     [LoggerMessage(EventId = 3782,
         Message = "A call of queue '{Queue}' to store '{Store}' failed, and is repeated. No message is lost: {Reason}")]

@@ -169,7 +169,10 @@ internal sealed class QueueRun : IDisposable
         try
         {
             await _handler(claim, message, token).ConfigureAwait(false);
-            return null;
+            return claim is not { IsCompleted: false, Refusal: { } refusal } ? null : throw new ReplicationException(
+                $"The transaction that completes the message was refused with {refusal.Status} for "
+                + $"'{refusal.Key ?? refusal.IndexName}', so none of its writes took effect. If that is expected, "
+                + "read the item in the transaction first, and leave the write out.");
         }
         catch (Exception error)
         {

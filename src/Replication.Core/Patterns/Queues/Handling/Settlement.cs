@@ -89,7 +89,8 @@ internal sealed record Settlement(TxnCondition Guard, TxnOperation[] Writes)
         byte[] reason = Encoding.UTF8.GetBytes(Excerpt.OfMessage($"{error.GetType().Name}: {error.Message}"));
         return new(claim.Guard, [claim.End, TxnOperation.Put(at.Run.Keys.Dead(claim.Id), reason)])
         {
-            Report = logger => logger.MessageDied(error, at.Run.Keys.Name, attempt),
+            Report = logger =>
+                logger.MessageDied(error, attempt, at.Run.Keys.Name, PartitionName.StoreOf(at.Store.Name)),
         };
     }
 
