@@ -22,6 +22,7 @@ public sealed class OperationsTests(ITestOutputHelper output)
     }
 
     [Fact]
+    [Trait("Size", "Full")]
     public async Task A_service_loses_its_region_fails_back_and_gets_a_report_of_its_lost_orders()
     {
         TestOptions options =
