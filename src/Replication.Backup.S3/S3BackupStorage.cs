@@ -14,7 +14,8 @@ using Replication.Primitives;
 namespace Replication.Backup.S3;
 
 /// <summary>Keeps backups under a prefix of an existing bucket. Thread-safe.</summary>
-public sealed class S3BackupStorage : IBackupStorage, IDisposable
+/// <remarks>It never deletes an object version. With versioning, only a lifecycle rule frees space.</remarks>
+public sealed class S3BackupStorage : IBackupStorage, IVersionedStorage, IDisposable
 {
     private const string Scheme = "s3://";
     private const string UploadIdHeader = "x-amz-meta-upload-id";
@@ -28,6 +29,7 @@ public sealed class S3BackupStorage : IBackupStorage, IDisposable
     private readonly string _prefix;
     private readonly bool _isSingleWriter;
     private readonly bool _sendsMd5;
+    private volatile bool _hasLeftDeleteMarker;
 
     /// <summary>Creates the storage for a location such as <c>s3://bucket/prefix</c>.</summary>
     /// <exception cref="ArgumentException">The location or the options are invalid or incomplete.</exception>
@@ -56,6 +58,8 @@ public sealed class S3BackupStorage : IBackupStorage, IDisposable
             throw new ArgumentException($"Cannot use '{location}'. Check the region and endpoint. {error.Message}");
         }
     }
+
+    bool IVersionedStorage.HasLeftDeleteMarker => _hasLeftDeleteMarker;
 
     /// <inheritdoc/>
     public async Task<IReadOnlyList<string>> ListAsync(CancellationToken cancellationToken = default)
@@ -145,8 +149,37 @@ public sealed class S3BackupStorage : IBackupStorage, IDisposable
     }
 
     /// <inheritdoc/>
-    public Task DeleteAsync(string name, CancellationToken cancellationToken = default) => CallAsync(
-        "delete", name, token => _client.DeleteObjectAsync(_bucket, _prefix + name, token), cancellationToken);
+    public async Task DeleteAsync(string name, CancellationToken cancellationToken = default)
+    {
+        DeleteObjectResponse response = await CallAsync(
+            "delete", name, token => _client.DeleteObjectAsync(_bucket, _prefix + name, token), cancellationToken)
+            .ConfigureAwait(false);
+        if (response.DeleteMarker == "true")
+        {
+            _hasLeftDeleteMarker = true;
+        }
+    }
+
+    async Task<bool> IVersionedStorage.HasDeleteMarkerAsync(string prefix, CancellationToken cancellationToken)
+    {
+        using var end = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+        end.CancelAfter(CheckTimeout);
+        ListVersionsRequest request = new() { BucketName = _bucket, Prefix = _prefix + prefix, Delimiter = "/" };
+        try
+        {
+            // One page is enough, because each deleted name begins with its marker.
+            ListVersionsResponse page =
+                await CallAsync("list", "", token => _client.ListVersionsAsync(request, token), end.Token)
+                    .ConfigureAwait(false);
+            return page.Versions?.Exists(version => version.IsDeleteMarker == true) == true;
+        }
+        catch (Exception error) when (error is BackupException or OperationCanceledException)
+        {
+            // The call needs a permission of its own, and not every compatible service has it.
+            cancellationToken.ThrowIfCancellationRequested();
+            return false;
+        }
+    }
 
     /// <summary>Closes the connections.</summary>
     public void Dispose() => _client.Dispose();

@@ -55,9 +55,13 @@ public static class BackupArchive
             SeparatesKeys = !options.DropOtherKeys,
             DropHistory = options.DropHistory,
         };
-        return inventory.Location.LastNumber == 0
-            ? throw new BackupException(BackupError.Invalid, $"There is no backup in '{storage}'. Check the location.")
-            : (await new BackupPruner(inventory, policy, options.DryRun).RunAsync().ConfigureAwait(false)).Describe();
+        if (inventory.Location.LastNumber == 0)
+        {
+            string problem = await BackupLocation.ExplainEmptyAsync(storage, cancellationToken).ConfigureAwait(false);
+            throw new BackupException(BackupError.Invalid, problem);
+        }
+
+        return (await new BackupPruner(inventory, policy, options.DryRun).RunAsync().ConfigureAwait(false)).Describe();
     }
 
     /// <summary>Reads every file of a location's backups and compares it with its checksum. It needs no key.</summary>

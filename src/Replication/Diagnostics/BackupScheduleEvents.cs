@@ -28,4 +28,9 @@ internal static partial class BackupScheduleEvents
 
     [LoggerMessage(3867, LogLevel.Warning, "Pruning failed after a failed backup. {Reason}")]
     public static partial void PruningFailed(this ILogger logger, string reason);
+
+    [LoggerMessage(3868, LogLevel.Information,
+        "The bucket of '{Location}' has versioning, so it keeps the pruned backups. Only a lifecycle rule that expires "
+        + "noncurrent versions frees their space.")]
+    public static partial void PrunedBackupsKept(this ILogger logger, object location);
 }

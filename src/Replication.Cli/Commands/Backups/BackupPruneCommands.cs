@@ -2,6 +2,7 @@ using System.CommandLine;
 using System.Globalization;
 using System.Text.Json.Nodes;
 using Replication.Backup;
+using Replication.Backup.Format;
 using Replication.Cli.Output;
 using Replication.Cli.Settings;
 using Replication.Parsing;
@@ -44,12 +45,12 @@ internal static class BackupPruneCommands
     private static async Task<ExitCode> ListAsync(ParseResult parsed)
     {
         string location = parsed.GetValue(BackupCommands.Location)!;
-        IReadOnlyList<ListedBackup> backups =
+        (IReadOnlyList<ListedBackup> backups, string? whyEmpty) =
             await BackupCommands.RunAsync(parsed, location, "Listing", ListExistingAsync);
         Print(parsed, [.. backups.Select(ListRow)], backups);
-        if (backups.Count == 0)
+        if (whyEmpty is not null)
         {
-            Note($"There is no backup in '{location}'.");
+            Note(whyEmpty);
         }
         else if (backups.SelectMany(backup => backup.KeyIds).Distinct().ToArray() is [_, ..] keys)
         {
@@ -60,11 +61,17 @@ internal static class BackupPruneCommands
         return ExitCode.Stopped;
     }
 
-    private static Task<IReadOnlyList<ListedBackup>> ListExistingAsync(
-        IBackupStorage storage, CancellationToken stop) =>
-        storage is DirectoryBackupStorage && !Path.Exists(storage.ToString())
-            ? throw new BackupException(BackupError.Invalid, $"There is no directory '{storage}'. Check the location.")
-            : BackupArchive.ListAsync(storage, stop);
+    private static async Task<(IReadOnlyList<ListedBackup> Backups, string? WhyEmpty)> ListExistingAsync(
+        IBackupStorage storage, CancellationToken stop)
+    {
+        if (storage is DirectoryBackupStorage && !Path.Exists(storage.ToString()))
+        {
+            throw new BackupException(BackupError.Invalid, $"There is no directory '{storage}'. Check the location.");
+        }
+
+        IReadOnlyList<ListedBackup> backups = await BackupArchive.ListAsync(storage, stop);
+        return (backups, backups.Count == 0 ? await BackupLocation.ExplainEmptyAsync(storage, stop) : null);
+    }
 
     private static async Task<ExitCode> PruneAsync(ParseResult parsed)
     {
@@ -77,12 +84,19 @@ internal static class BackupPruneCommands
             DropHistory = parsed.GetValue(DropHistory),
             DropLineage = parsed.GetValue(DropLineage),
         };
-        IReadOnlyList<PruneDecision> plan = await BackupCommands.RunAsync(
-            parsed, parsed.GetValue(BackupCommands.Location)!, "Pruning",
-            (storage, stop) => BackupArchive.PruneAsync(storage, keep, options, stop));
+        (IReadOnlyList<PruneDecision> plan, bool isVersioned) = await BackupCommands.RunAsync(
+            parsed, parsed.GetValue(BackupCommands.Location)!, "Pruning", async (storage, stop) => (
+                await BackupArchive.PruneAsync(storage, keep, options, stop),
+                storage is IVersionedStorage { HasLeftDeleteMarker: true }));
         Print(parsed, [.. plan.Select(PruneRow)], plan.Select(decision => decision.Backup));
         int deleted = plan.Count(decision => !decision.IsKept);
         Note($"{(options.DryRun ? "Dry run: would delete" : "Deleted")} {deleted} of {plan.Count} backups.");
+        if (deleted > 0 && isVersioned)
+        {
+            Note("The bucket has versioning, so it keeps the deleted backups. Only a lifecycle rule that expires "
+                + "noncurrent versions frees their space.");
+        }
+
         return ExitCode.Stopped;
     }
 

@@ -73,6 +73,14 @@ internal sealed partial class BackupLocation(
         return new(storage, [.. await storage.ListAsync(cancellationToken).ConfigureAwait(false)], cancellationToken);
     }
 
+    /// <summary>Describes a location that lists no backup.</summary>
+    public static async Task<string> ExplainEmptyAsync(IBackupStorage storage, CancellationToken cancellationToken) =>
+        storage is IVersionedStorage bucket
+        && await bucket.HasDeleteMarkerAsync("backup-", cancellationToken).ConfigureAwait(false)
+            ? $"There is no backup in '{storage}', only delete markers. The bucket has versioning, so it may still "
+                + "have the deleted backups. The manual's page on backups shows how to undelete them."
+            : $"There is no backup in '{storage}'. Check the location.";
+
     public static string DataName(int backup, int part) => $"backup-{backup:D6}.{part:D6}.data";
 
     public int OwnerAt(int backup) => Array.Find(Takeovers, takeover => takeover.Backup <= backup).Lineage;
@@ -171,7 +179,7 @@ internal sealed partial class BackupLocation(
         if (!Numbers.Contains(number))
         {
             throw new BackupException(BackupError.Invalid, Numbers.Length == 0
-                ? $"There is no backup in '{storage}'. Check the location."
+                ? await ExplainEmptyAsync(storage, cancellationToken).ConfigureAwait(false)
                 : $"There is no backup {number} in '{storage}'. The newest is {LastNumber}.");
         }
 

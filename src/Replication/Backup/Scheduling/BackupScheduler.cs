@@ -333,6 +333,10 @@ internal sealed class BackupScheduler(
         if (plan.Deletions.ToArray() is [_, ..] deleted)
         {
             logger.BackupsPruned(deleted);
+            if (storage is IVersionedStorage { HasLeftDeleteMarker: true })
+            {
+                logger.PrunedBackupsKept(storage);
+            }
         }
     }
 

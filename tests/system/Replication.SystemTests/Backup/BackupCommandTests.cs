@@ -1,4 +1,6 @@
 using System.Diagnostics;
+using Amazon.S3;
+using Amazon.S3.Model;
 using Replication.Backup;
 using Replication.Backup.S3;
 
@@ -45,6 +47,55 @@ public sealed class BackupCommandTests : BackupToolTest
         Assert.Matches(File, await RunAsync($"backup verify {location}", 6));
         Variables["AWS_SECRET_ACCESS_KEY"] = "mistyped";
         Assert.Matches("Cannot list 's3://backups/prod/'", await RunAsync($"backup verify {location}", 9));
+    }
+
+    [Fact]
+    [Trait("Size", "Full")]
+    public async Task A_locked_bucket_keeps_what_is_pruned_or_deleted_and_the_tool_says_so()
+    {
+        string endpoint = StartSeaweed();
+        using AmazonS3Client s3 =
+            new("test", "test-secret", new AmazonS3Config { ServiceURL = endpoint, ForcePathStyle = true });
+        S3BackupOptions options =
+            new() { Endpoint = new(endpoint), AccessKeyId = "test", SecretAccessKey = "test-secret" };
+        using S3BackupStorage bucket = new("s3://locked/prod", options);
+        string service = $"--s3-endpoint {endpoint}", location = $"s3://locked/prod {service}";
+        await RunAsync($"init {Node(4)}");
+        await RunNodeAsync(4);
+        using ReplicationClient source = Connect(4);
+        await source.KeyValueStore("kv").PutAsync("k", "v");
+        await PassesAsync(() => s3.PutBucketAsync(
+            new PutBucketRequest { BucketName = "locked", ObjectLockEnabledForBucket = true }));
+        await s3.PutObjectLockConfigurationAsync(new()
+        {
+            BucketName = "locked",
+            ObjectLockConfiguration = new()
+            {
+                ObjectLockEnabled = ObjectLockEnabled.Enabled,
+                Rule = new() { DefaultRetention = new() { Mode = ObjectLockRetentionMode.Governance, Days = 1 } },
+            },
+        });
+        await WaitForBucketAsync(bucket);
+        Assert.Matches("Check the location", await NotesOfAsync($"backup list {location}"));
+        await source.BackupAsync(bucket);
+        await source.BackupAsync(bucket);
+        S3ObjectVersion[] written = await VersionsAsync();
+
+        Assert.Matches("(?s)Deleted 1 of 2.*lifecycle rule", await NotesOfAsync($"backup prune {location} --keep 1"));
+        await Task.WhenAll((await bucket.ListAsync()).Select(name => bucket.DeleteAsync(name)));
+
+        Assert.Matches("only delete markers", await NotesOfAsync($"backup list {location}"));
+        Assert.Matches("only delete markers", await RunAsync($"backup restore {location} {Node(1)}", 2));
+        Assert.Matches("only delete markers", await RunAsync($"backup prune {location} --keep 1", 2));
+        Assert.Equal(written.Select(each => each.VersionId), (await VersionsAsync()).Select(each => each.VersionId));
+
+        // As the manual undeletes.
+        await Task.WhenAll(written.Select(each => s3.CopyObjectAsync(
+            "locked", each.Key, each.VersionId, "locked", $"undeleted/{each.Key}")));
+        Assert.Matches("kv +store", await RunAsync($"backup restore s3://locked/undeleted/prod {service} {Node(1)}"));
+
+        async Task<S3ObjectVersion[]> VersionsAsync() =>
+            [.. (await s3.ListVersionsAsync("locked", "prod/backup-")).Versions.Where(v => v.IsDeleteMarker != true)];
     }
 
     // SeaweedFS creates the bucket at an administrator's first write.

@@ -61,7 +61,13 @@ public abstract class BackupToolTest : IDisposable
     }
 
     /// <summary>Runs the tool. Returns its output, or its error message if it is expected to fail.</summary>
-    protected async Task<string> RunAsync(string arguments, int exitCode = 0, long heapLimit = 0)
+    protected async Task<string> RunAsync(string arguments, int exitCode = 0, long heapLimit = 0) =>
+        (await RunForBothAsync(arguments, exitCode, heapLimit))[exitCode == 0 ? 0 : 1];
+
+    /// <summary>Runs the tool, which must succeed, and returns its standard error.</summary>
+    protected async Task<string> NotesOfAsync(string arguments) => (await RunForBothAsync(arguments, 0, 0))[1];
+
+    private async Task<string[]> RunForBothAsync(string arguments, int exitCode, long heapLimit)
     {
         ProcessStartInfo start = Prepare(arguments);
         start.Environment["DOTNET_GCHeapHardLimit"] = $"{heapLimit:x}";
@@ -70,7 +76,7 @@ public abstract class BackupToolTest : IDisposable
             process.StandardOutput.ReadToEndAsync(), process.StandardError.ReadToEndAsync()).WaitAsync(Patience);
         await process.WaitForExitAsync();
         Assert.True(process.ExitCode == exitCode, $"{arguments}: exit code {process.ExitCode}\n{text[0]}{text[1]}");
-        return text[exitCode == 0 ? 0 : 1];
+        return text;
     }
 
     private static ProcessStartInfo Prepare(string arguments) => KvNodeProgram.Prepare(

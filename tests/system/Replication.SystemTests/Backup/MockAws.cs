@@ -83,6 +83,10 @@ internal sealed class MockAws : IAsyncDisposable
                       "sessionToken": "t", "expiration": {{end.ToUnixTimeMilliseconds()}} } }
                     """);
                 break;
+            case "bucket" when call.Request.Query.ContainsKey("versions"):
+                // As under a policy that grants only list, get, put and delete.
+                await FailAsync(call, 403, "AccessDenied");
+                break;
             case "bucket":
                 Authorization = $"{call.Request.Headers.Authorization}";
 

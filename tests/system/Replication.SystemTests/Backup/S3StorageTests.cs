@@ -98,6 +98,17 @@ public sealed class S3StorageTests : BackupToolTest
         Assert.Matches("archive storage class", listed[^1].Problem);
     }
 
+    [Fact]
+    public async Task A_bucket_that_refuses_to_list_versions_is_reported_as_empty()
+    {
+        await using MockAws aws = await MockAws.StartAsync();
+        (Variables["AWS_ACCESS_KEY_ID"], Variables["AWS_SECRET_ACCESS_KEY"]) = ("id", "secret");
+
+        string notes = await NotesOfAsync($"backup list s3://bucket --s3-endpoint {aws.Url}");
+
+        Assert.Equal("There is no backup in 's3://bucket/'. Check the location.", notes.Trim());
+    }
+
     [Theory]
     [InlineData(Role + "source_profile = keys", "AssumeRole")]
     [InlineData(Role + "web_identity_token_file = HOME/token", "AssumeRoleWithWebIdentity")]
