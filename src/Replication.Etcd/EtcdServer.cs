@@ -1,5 +1,6 @@
 using System.Diagnostics.Metrics;
 using System.Net;
+using Replication.Cluster.Levels;
 using Replication.Diagnostics;
 using Replication.Etcd.Authentication;
 using Replication.Etcd.Calls;
@@ -9,6 +10,7 @@ using Replication.Grpc;
 using Replication.Grpc.Surveys;
 using Replication.Hosting;
 using Replication.Kv.EtcdMode.Shell;
+using Replication.Storage.Engine;
 
 namespace Replication.Etcd;
 
@@ -22,6 +24,7 @@ public sealed class EtcdServer : IAsyncDisposable
     private readonly EtcdStore _store;
     private readonly NodeReporter _reporter;
     private readonly PasswordFile? _passwords;
+    private readonly TokenExpiry _expiry;
     private readonly LeaderMonitor _leader;
     private readonly MemberDirectory _members;
     private readonly Meter _meter;
@@ -35,11 +38,13 @@ public sealed class EtcdServer : IAsyncDisposable
         PortResources shared = transport.Resources;
         _store = new(host.KeyValueStore(options.Store), shared.Time, shared.Loggers.CreateLogger("Replication.Etcd"));
         _passwords = options.PasswordFile is { } path ? new(path, _store.Logger) : null;
+        _expiry = new(
+            shared.Time, options.TokenLifetime, () => _store.Replica.Head?.Has(Feature.ExpiringLogins) != false);
         _reporter = transport.Reporter;
         _leader = new(_store);
         _members = new(_store, transport, _stopping.Token);
         _meter = new(Instruments.OfNode(transport.Reporter.ClusterId, host.NodeId));
-        EtcdAuthenticator authenticator = new(_store, shared.Gate, _passwords, options.TokenLifetime);
+        EtcdAuthenticator authenticator = new(_store, shared.Gate, _passwords, _expiry);
         CallPipeline pipeline = new(_store, authenticator, _leader, _meter, _stopping.Token);
         EtcdRoutes routes = new(pipeline, _store, authenticator, _members, new(_store, host), _stopping.Token)
         {
@@ -121,6 +126,7 @@ public sealed class EtcdServer : IAsyncDisposable
             RepeatAsync(EnableModeAsync, CheckInterval),
             RepeatAsync(() => Task.Run(_leader.Check), LeaderMonitor.Interval),
             RepeatAsync(_members.CompleteAsync, TimeSpan.FromSeconds(10)),
+            RepeatAsync(() => Task.Run(_expiry.ForgetExpired), TimeSpan.FromMinutes(1)),
             _passwords is null ? Task.CompletedTask : RepeatAsync(() => Task.Run(ReloadPasswords), new(0, 0, 1)));
     }
 

@@ -20,9 +20,9 @@ public sealed class EtcdServerOptions
     /// be the same on all nodes, and is read again when it changes. By default, no password is accepted.</summary>
     public string? PasswordFile { get; set; }
 
-    /// <summary>Gets or sets how long the token of a login is valid, from 1 second to 365 days. Use the same value on
-    /// all nodes. By default a token lasts until its password is set again, because some clients lose their watches
-    /// or leases when it expires.</summary>
+    /// <summary>Gets or sets how long after a login its token is accepted, from 1 second to 365 days. Use the same
+    /// value on all nodes. By default a token expires on a node where it was unused for 5 minutes, as in etcd. Either
+    /// way, open streams and the keep-alives of leases continue.</summary>
     public TimeSpan? TokenLifetime { get; set; }
 
     /// <summary>Gets or sets what authorizes and serves <c>/metrics</c>. The library has no exporter.</summary>

@@ -19,7 +19,7 @@ internal sealed class EtcdSettings
             (s, t) => s.Etcd._advertised = SettingText.Address(t, s.DefaultScheme)),
         new("EtcdPasswords", "PATH", "users of etcd clients, from 'replication etcd-password'; needs --policy",
             (s, t) => s.Etcd._passwords = SettingText.Path(t)),
-        new("EtcdTokenLifetime", "DURATION", "how long a login's token is valid (default: until its password is set)",
+        new("EtcdTokenLifetime", "DURATION", "how long a login's token is valid (default: until unused for 5 minutes)",
             (s, t) => s.Etcd._tokenLifetime = Quantities.Duration(t)),
     ];
 

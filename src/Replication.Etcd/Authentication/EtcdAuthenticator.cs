@@ -9,10 +9,11 @@ using Replication.Grpc.Authorization;
 namespace Replication.Etcd.Authentication;
 
 /// <summary>Finds the caller from a login's token, a JWT or the connection's certificate. Thread-safe.</summary>
-internal sealed class EtcdAuthenticator(
-    EtcdStore store, AccessGate? gate, PasswordFile? passwords, TimeSpan? tokenLifetime)
+/// <remarks>A login's token is checked for expiry only when a call begins, so open streams continue.</remarks>
+internal sealed class EtcdAuthenticator(EtcdStore store, AccessGate? gate, PasswordFile? passwords, TokenExpiry expiry)
 {
     private const string Bearer = "Bearer ";
+    private const string KeepAlive = "etcdserverpb.Lease/LeaseKeepAlive";
 
     public bool AcceptsPasswords => passwords is not null;
 
@@ -27,7 +28,7 @@ internal sealed class EtcdAuthenticator(
         string token = (string?)http.Request.Headers["token"] ?? http.Request.Headers.Authorization.ToString();
         ConnectionCache cache = http.Features.GetRequiredFeature<ConnectionCache>();
         return cache.Last is { Caller.IsCurrent: true } last && last.Token == token
-            ? new(last.Caller)
+            ? new(RequireUnexpired(last, operation))
             : VerifyAsync(http, token, operation, cache);
     }
 
@@ -36,7 +37,7 @@ internal sealed class EtcdAuthenticator(
         PasswordFile users = passwords ?? throw EtcdErrors.AuthenticationOff();
         if (await users.LoginAsync(request.Name, request.Password, call.Token).ConfigureAwait(false) is { } login)
         {
-            string token = LoginToken.Issue(login.Entry, login.Key, store.Time.GetUtcNow() + tokenLifetime);
+            string token = LoginToken.Issue(login.Entry, login.Key, expiry.OfNewToken(login.Entry));
             return new() { Header = store.Header(), Token = token };
         }
 
@@ -46,13 +47,10 @@ internal sealed class EtcdAuthenticator(
     }
 
     /// <summary>Gets the error that ends a stream whose caller is no longer current.</summary>
-    public RpcException ExplainEnd(HttpContext http, Caller caller) => FindExpiredCertificate(http)
-        ?? (HasPassed(caller.LoginExpiry) ? EtcdErrors.Expired("the auth token") : EtcdErrors.InvalidToken());
-
-    private bool HasPassed(DateTimeOffset? expiry) => expiry is not null && expiry < store.Time.GetUtcNow();
+    public RpcException ExplainEnd(HttpContext http) => FindExpiredCertificate(http) ?? EtcdErrors.InvalidToken();
 
     private RpcException? FindExpiredCertificate(HttpContext http) =>
-        HasPassed(http.Connection.ClientCertificate?.NotAfter.ToUniversalTime())
+        http.Connection.ClientCertificate?.NotAfter.ToUniversalTime() < store.Time.GetUtcNow().UtcDateTime
             ? EtcdErrors.Expired("the client certificate")
             : null;
 
@@ -79,27 +77,39 @@ internal sealed class EtcdAuthenticator(
             }
         }
 
-        caller = isLogin ? UserOf(bare, caller, operation) : caller!;
-        cache.Last = new(token, caller);
-        return caller;
+        LoginToken? login = isLogin ? VerifyLogin(bare, caller, operation) : null;
+        Verified verified = new(token, login is null ? caller! : UserOf(login.Entry, caller), login);
+        cache.Last = verified;
+        return RequireUnexpired(verified, operation);
     }
 
-    private Caller UserOf(string token, Caller? holder, string operation)
+    private LoginToken VerifyLogin(string token, Caller? holder, string operation)
+    {
+        if (passwords?.Verify(token) is { } login)
+        {
+            return login;
+        }
+
+        Principal certificate = holder?.Principal ?? Principal.Anonymous;
+        _ = gate!.Access.Deny(certificate, store.Store.Name, operation, "The token matches no current password.");
+        throw EtcdErrors.InvalidToken();
+    }
+
+    // Patroni does not log in again when a keep-alive is refused, and would lose its leader lock.
+    private Caller RequireUnexpired(Verified verified, string operation)
+    {
+        if (verified.Login is { } login && !expiry.TryUse(login) && operation != KeepAlive)
+        {
+            _ = gate!.Access.Deny(verified.Caller.Principal, store.Store.Name, operation, "The token has expired.");
+            throw EtcdErrors.InvalidToken();
+        }
+
+        return verified.Caller;
+    }
+
+    private Caller UserOf(PasswordEntry entry, Caller? holder)
     {
         Principal certificate = holder?.Principal ?? Principal.Anonymous;
-        if (passwords?.Verify(token) is not var (entry, expiry))
-        {
-            _ = gate!.Access.Deny(certificate, store.Store.Name, operation, "The token matches no current password.");
-            throw EtcdErrors.InvalidToken();
-        }
-
-        if (HasPassed(expiry) || (expiry is null && tokenLifetime is not null))
-        {
-            string reason = $"The token of user '{DisplayText.Of(entry.User)}' has expired, or has no expiry.";
-            _ = gate!.Access.Deny(certificate, store.Store.Name, operation, reason);
-            throw EtcdErrors.InvalidToken();
-        }
-
         Principal user = new()
         {
             Subject = entry.User,
@@ -107,9 +117,7 @@ internal sealed class EtcdAuthenticator(
             CertificateNames = certificate.CertificateNames,
             Region = certificate.Region,
         };
-        return new(gate!.Access, user, IsCurrent) { LoginExpiry = expiry };
-
-        bool IsCurrent() => passwords!.Contains(entry) && !HasPassed(expiry) && holder?.IsCurrent != false;
+        return new(gate!.Access, user, () => passwords!.Contains(entry) && holder?.IsCurrent != false);
     }
 
     /// <summary>A connection's last verified credentials.</summary>
@@ -118,5 +126,5 @@ internal sealed class EtcdAuthenticator(
         public Verified? Last { get; set; }
     }
 
-    internal sealed record Verified(string Token, Caller Caller);
+    internal sealed record Verified(string Token, Caller Caller, LoginToken? Login);
 }

@@ -9,7 +9,7 @@ namespace Replication.Etcd.Authentication;
 /// <remarks>In version 1, the proof is the password's derived key. Version 2 adds the expiry, and encrypts both with
 /// the user's line of the password file, so that the holder can neither change the time nor take the key.</remarks>
 /// <param name="Entry">Its user.</param>
-/// <param name="Expiry">Null if it lasts until the password changes.</param>
+/// <param name="Expiry">Null in version 1. See <see cref="TokenExpiry"/>.</param>
 internal sealed record LoginToken(PasswordEntry Entry, DateTimeOffset? Expiry)
 {
     private const string Lasting = "etcd1";

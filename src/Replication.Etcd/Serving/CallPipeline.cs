@@ -175,7 +175,7 @@ internal sealed class CallPipeline(
             if (caller is { IsCurrent: false })
             {
                 _ = caller.Access.Deny(caller.Principal, store.Store.Name, operation, "The credentials have expired.");
-                throw authenticator.ExplainEnd(http, caller);
+                throw authenticator.ExplainEnd(http);
             }
 
             caller?.RequireVisible(store.Store.Name, operation);

@@ -21,9 +21,6 @@ internal sealed class Caller(AccessController access, Principal principal, Func<
     /// <summary>Gets whether the credentials are unexpired, and the key of a token is still trusted.</summary>
     public bool IsCurrent => isCurrent();
 
-    /// <summary>Gets when the token of an etcd login expires; null for other credentials.</summary>
-    public DateTimeOffset? LoginExpiry { get; init; }
-
     public bool AdministersAll =>
         access.Policy.RightsOf(principal, AccessPolicy.AllStores).AllowsAll(AccessRights.Admin, KeyRange.All);
 

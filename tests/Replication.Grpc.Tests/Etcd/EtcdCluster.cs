@@ -2,10 +2,12 @@ using System.Net;
 using Google.Protobuf;
 using Grpc.Core;
 using Grpc.Net.Client;
+using Replication.Cluster.Levels;
 using Replication.Etcd;
 using Replication.Etcd.Authentication;
 using Replication.Etcd.Protocol;
 using Replication.Hosting;
+using Replication.Storage.Engine;
 
 namespace Replication.Grpc.Tests.Etcd;
 
@@ -31,6 +33,7 @@ internal sealed class EtcdCluster : IAsyncDisposable
         int nodes = 1, string? policy = null, Action<ReplicaHostDefinition>? define = null,
         Action<GrpcTransportOptions>? configure = null, TimeProvider? time = null, TimeSpan? tokenLifetime = null)
     {
+        bool isHeld = false;
         EtcdCluster cluster = new(new(TestCluster.OnLoopback(nodes))
         {
             Id = Guid.NewGuid(),
@@ -39,6 +42,7 @@ internal sealed class EtcdCluster : IAsyncDisposable
             {
                 node.Options.WriteTimeout = node.Options.ReadTimeout = Wait.Patience;
                 define?.Invoke(node);
+                isHeld = node.Options.HoldUpgrade;
             },
             ConfigureTransport = (_, options) =>
             {
@@ -60,6 +64,10 @@ internal sealed class EtcdCluster : IAsyncDisposable
 
         await Wait.UntilAsync(
             () => all.All(node => cluster.Store(node).Replica.Head is { IsEtcd: true }));
+
+        // A token from before the upgrade gate would be refused after it, on the nodes that have not seen it.
+        await Wait.UntilAsync(() => policy is null || isHeld
+            || all.All(node => cluster.Store(node).Replica.Head.Has(Feature.ExpiringLogins)));
         return cluster;
     }
 

@@ -13,6 +13,7 @@ namespace Replication.Grpc.Tests.Etcd;
 public sealed class EtcdLoginTests
 {
     private const string Failed = "authentication failed, invalid user ID or password";
+    private const string Invalid = "invalid auth token";
 
     [Fact]
     public async Task A_token_lasts_until_the_password_is_set_again()
@@ -34,30 +35,55 @@ public sealed class EtcdLoginTests
         Assert.Equal("alice", other.Verify(alice[0].Value)?.Entry.User);
         cluster.SetPassword("alice");
 
-        await FailsAsync(StatusCode.Unauthenticated, "invalid auth token", stream.NextAsync);
-        await FailsAsync(StatusCode.Unauthenticated, "invalid auth token", () => cluster.PutAsync("a", headers: alice));
+        await FailsAsync(StatusCode.Unauthenticated, Invalid, stream.NextAsync);
+        await FailsAsync(StatusCode.Unauthenticated, Invalid, () => cluster.PutAsync("a", headers: alice));
         await cluster.PutAsync("a", headers: await cluster.LoginAsync("alice"));
     }
 
-    [Fact]
-    public async Task With_a_lifetime_a_token_expires_and_one_without_an_expiry_is_refused()
+    [Theory]
+    [InlineData(null)]
+    [InlineData(60)]
+    public async Task An_expired_token_starts_no_call_but_its_watches_and_leases_continue(int? minutes)
     {
         using TestIssuer clock = new();
         await using EtcdCluster cluster =
-            await StartAsync(policy: Allowing("a"), time: clock, tokenLifetime: TimeSpan.FromHours(1));
+            await StartAsync(policy: Allowing("a"), time: clock, tokenLifetime: minutes * TimeSpan.FromMinutes(1));
         Metadata alice = await cluster.LoginAsync("alice");
         PasswordFile users = new(cluster.Passwords, NullLogger.Instance);
         var login = await users.LoginAsync("alice", "secret", default);
         Metadata old = new() { { "token", LoginToken.Issue(login!.Value.Entry, login.Value.Key, expiry: null) } };
-        await FailsAsync(StatusCode.Unauthenticated, "invalid auth token", () => cluster.PutAsync("a", headers: old));
+        await FailsAsync(StatusCode.Unauthenticated, Invalid, () => cluster.PutAsync("a", headers: old));
+        long lease = (await cluster.Leases().LeaseGrantAsync(new() { TTL = 86_400 }, alice)).ID;
         using WatchProbe stream = new(cluster.Watches(), alice);
         await stream.CreateAsync("a");
 
         clock.Shift = TimeSpan.FromHours(2);
 
-        await FailsAsync(StatusCode.Unavailable, "the auth token has expired", stream.NextAsync);
-        await FailsAsync(StatusCode.Unauthenticated, "invalid auth token", () => cluster.PutAsync("a", headers: alice));
+        using var renewals = cluster.Leases().LeaseKeepAlive(alice);
+        await renewals.RequestStream.WriteAsync(new() { ID = lease });
+        Assert.True(await renewals.ResponseStream.MoveNext() && renewals.ResponseStream.Current.TTL > 0);
+        await FailsAsync(StatusCode.Unauthenticated, Invalid, () => cluster.PutAsync("a", headers: alice));
+        using WatchProbe late = new(cluster.Watches(), alice);
+        await FailsAsync(StatusCode.Unauthenticated, Invalid, late.NextAsync);
         await cluster.PutAsync("a", headers: await cluster.LoginAsync("alice"));
+        Assert.Single((await stream.NextAsync()).Events);
+
+        cluster.SetPassword("alice");
+        await FailsAsync(StatusCode.Unauthenticated, Invalid, stream.NextAsync);
+    }
+
+    [Fact]
+    public async Task While_the_upgrade_is_held_tokens_are_those_of_the_previous_release()
+    {
+        using TestIssuer clock = new();
+        await using EtcdCluster cluster =
+            await StartAsync(policy: Allowing("a"), time: clock, define: node => node.Options.HoldUpgrade = true);
+        Metadata alice = await cluster.LoginAsync("alice");
+
+        clock.Shift = TimeSpan.FromHours(2);
+
+        Assert.StartsWith("etcd1.", alice[0].Value, StringComparison.Ordinal);
+        await cluster.PutAsync("a", headers: alice);
     }
 
     [Fact]

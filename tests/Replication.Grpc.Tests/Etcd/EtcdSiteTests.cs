@@ -97,7 +97,8 @@ public sealed class EtcdSiteTests : TwoSiteTest
     {
         using Meter meter = new("test");
         EtcdStore store = new(East.Nodes[1].KeyValueStore("kv"), TimeProvider.System, NullLogger.Instance);
-        CallPipeline pipeline = new(store, new(store, null, null, null), new(store), meter, CancellationToken.None);
+        CallPipeline pipeline = new(
+            store, new(store, null, null, new(store.Time, null, () => true)), new(store), meter, default);
         UnaryRoute<IMessage, bool> route = new("test", IsPublic: true, Handler: async (_, call) =>
         {
             await handler(call);

@@ -67,4 +67,7 @@ internal enum Feature
 
     /// <summary>An entry has every replica erase deleted data from its files.</summary>
     Purges,
+
+    /// <summary>The token of an etcd login expires by default. Release 0.5 would end its streams then.</summary>
+    ExpiringLogins,
 }

@@ -22,6 +22,7 @@ internal static class FormatLevels
             Feature.KeptCopies,
             Feature.RevisionVersions,
             Feature.Purges,
+            Feature.ExpiringLogins,
         ]),
     ];
 

@@ -16,6 +16,9 @@ public sealed class EtcdCluster : IAsyncLifetime
     /// <summary>Gets the access policy. With one, the nodes also require client certificates.</summary>
     public string? Policy { get; init; }
 
+    /// <summary>Gets further options of every node.</summary>
+    public List<string> Options { get; } = [];
+
     public IReadOnlyList<int> Ports { get; } = FreePorts.Take(3);
 
     public string[] Urls => [.. Ports.Select(port => $"{Scheme}://127.0.0.1:{port}")];
@@ -63,7 +66,7 @@ public sealed class EtcdCluster : IAsyncLifetime
             Options =
             [
                 "--election-timeout-min", "2s", "--election-timeout-max", "4s",
-                "--write-timeout", "1min", "--read-timeout", "1min",
+                "--write-timeout", "1min", "--read-timeout", "1min", .. Options,
             ],
             OptionsOf = node => ["--etcd", $"127.0.0.1:{Ports[node - 1]}", .. SecurityOf(node)],
         });
