@@ -168,6 +168,8 @@ public sealed class ReplicationClient : IDisposable
 
     internal TimeSpan CallTimeout => _callTimeout;
 
+    internal IReadOnlyList<Endpoint> Endpoints => _endpoints.All;
+
     internal RouteTable Routes => _endpoints.Routes;
 
     internal RemoteBackupSource BackupSource => new(this, _membership, _endpoints);

@@ -7,7 +7,10 @@ namespace Replication;
 /// type needs no key.</summary>
 public sealed class ReplicationClientBuilder
 {
-    internal ReplicationClientBuilder(IServiceCollection services) => Services = services;
+    private readonly ClientRegistration _client;
+
+    internal ReplicationClientBuilder(IServiceCollection services, ClientRegistration client) =>
+        (Services, _client) = (services, client);
 
     /// <summary>Gets the services.</summary>
     public IServiceCollection Services { get; }
@@ -18,7 +21,7 @@ public sealed class ReplicationClientBuilder
     public ReplicationClientBuilder AddKeyValueStore(string name)
     {
         Services.AddStore(name, provider => StoreOf(provider, name));
-        return this;
+        return AddProbe(name);
     }
 
     /// <summary>Adds a log, injectable as <see cref="IReplicatedLog"/>.</summary>
@@ -27,7 +30,7 @@ public sealed class ReplicationClientBuilder
     public ReplicationClientBuilder AddReplicatedLog(string name)
     {
         Services.AddNamed(name, provider => LogOf(provider, name));
-        return this;
+        return AddProbe(name);
     }
 
     /// <summary>Adds a store with partitions, injectable as <see cref="PartitionedStore"/>. Does not create it.
@@ -50,27 +53,36 @@ public sealed class ReplicationClientBuilder
         return AddCheck(name, GroupKind.ReplicatedLog, partitions);
     }
 
-    private static IKeyValueStore StoreOf(IServiceProvider provider, string group) =>
-        provider.GetService<GeoReplicationClient>()?.KeyValueStore(group)
-        ?? provider.GetRequiredService<ReplicationClient>().KeyValueStore(group);
+    private IKeyValueStore StoreOf(IServiceProvider provider, string group) =>
+        _client.Pair(provider)?.KeyValueStore(group) ?? _client.Client(provider).KeyValueStore(group);
 
-    private static IReplicatedLog LogOf(IServiceProvider provider, string group) =>
-        provider.GetService<GeoReplicationClient>()?.ReplicatedLog(group)
-        ?? provider.GetRequiredService<ReplicationClient>().ReplicatedLog(group);
+    private IReplicatedLog LogOf(IServiceProvider provider, string group) =>
+        _client.Pair(provider)?.ReplicatedLog(group) ?? _client.Client(provider).ReplicatedLog(group);
+
+    // The checks at the start would otherwise ask the client without a key about this name.
+    private ReplicationClientBuilder AddProbe(string name)
+    {
+        if (_client.IsKeyed)
+        {
+            Services.AddKeyedSingleton(name, (provider, _) => _client.GatewayProbeOf(provider));
+        }
+
+        return this;
+    }
 
     private ReplicationClientBuilder AddCheck(string name, GroupKind kind, int partitions)
     {
         StartCheckService.Add(Services, provider => Layout(provider, name, kind, partitions));
-        return this;
+        return AddProbe(name);
     }
 
     /// <summary>Checks the declaration of a partitioned store or log in the client's cluster.</summary>
-    private static StartCheck Layout(IServiceProvider provider, string name, GroupKind kind, int partitions) => new(
+    private StartCheck Layout(IServiceProvider provider, string name, GroupKind kind, int partitions) => new(
         name, WorkTurns.Always, async token =>
             await HelperChecks.RefuseGatewayAsync(
                 provider, name, WorkTurns.Always, $"'{name}', which has partitions,", token).ConfigureAwait(false)
             ?? HelperChecks.RefuseLayout(
-                (await provider.GetRequiredService<ReplicationClient>().ListStoresAsync(token).ConfigureAwait(false))
+                (await _client.Client(provider).ListStoresAsync(token).ConfigureAwait(false))
                     .FirstOrDefault(store => store.Name == name),
                 kind, partitions));
 }

@@ -1,9 +1,6 @@
 using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
-using Microsoft.Extensions.Logging;
-using Microsoft.Extensions.Options;
 using Replication.Grpc;
-using Replication.Grpc.Remote;
 using Replication.Settings;
 using Replication.Stores;
 
@@ -28,47 +25,12 @@ public static class ReplicationClientServiceCollectionExtensions
         ArgumentNullException.ThrowIfNull(services);
         ArgumentNullException.ThrowIfNull(configuration);
         NamedServices.RequireFirst<ReplicationClient>(services, nameof(AddReplicationClient));
-        services.AddOptions<ReplicationClientOptions>()
-            .Configure(options => ClientSettings.All.Read(configuration, options))
-            .Configure(options => configure?.Invoke(options))
-            .PostConfigure(ReplicationClientOptionsValidation.Validate)
-            .ValidateOnStart();
-        services.AddSingleton<ProducerFlushService>()
-            .AddHostedService(provider => provider.GetRequiredService<ProducerFlushService>());
-        services.AddSingleton(provider =>
+        ClientRegistration client = new(key: null);
+        client.AddTo(services, configuration.GetSection(ClientSettings.LinkedCluster), options =>
         {
-            ReplicationClient client = new(
-                provider.GetRequiredService<IOptions<ReplicationClientOptions>>().Value,
-                provider.GetService<ILoggerFactory>());
-            provider.GetRequiredService<ProducerFlushService>().Add([client]);
-            return client;
+            ClientSettings.All.Read(configuration, options);
+            configure?.Invoke(options);
         });
-        if (configuration.GetSection(ClientSettings.LinkedCluster) is var linked && linked.Exists())
-        {
-            services.PostConfigure<ReplicationClientOptions>(
-                first => ReplicationClientOptionsValidation.Validate(ClientSettings.ReadLinked(linked, first)));
-            services.AddSingleton(provider =>
-            {
-                var first = provider.GetRequiredService<IOptions<ReplicationClientOptions>>().Value;
-                GeoReplicationClient client =
-                    new(first, ClientSettings.ReadLinked(linked, first), provider.GetService<ILoggerFactory>());
-                provider.GetRequiredService<ProducerFlushService>().Add([.. client.Clusters]);
-                return client;
-            });
-        }
-
-        services.AddSingleton<PartitionedLogOpener>(provider => (name, token) =>
-            provider.GetService<GeoReplicationClient>()?.OpenPartitionedLogAsync(name, token)
-            ?? provider.GetRequiredService<ReplicationClient>().OpenPartitionedLogAsync(name, token));
-        services.AddSingleton<PartitionedStoreOpener>(provider => (name, token) =>
-            provider.GetService<GeoReplicationClient>()?.OpenPartitionedStoreAsync(name, token)
-            ?? provider.GetRequiredService<ReplicationClient>().OpenPartitionedStoreAsync(name, token));
-        services.AddSingleton<StoreLister>(
-            provider => token => provider.GetRequiredService<ReplicationClient>().ListStoresAsync(token));
-        services.AddSingleton<GatewayProbe>(provider => (store, token) =>
-            provider.GetService<GeoReplicationClient>() is null
-                ? provider.GetRequiredService<ReplicationClient>().IsGatewayAsync(store, token)
-                : Task.FromResult(false));
-        return new ReplicationClientBuilder(services);
+        return new(services, client);
     }
 }

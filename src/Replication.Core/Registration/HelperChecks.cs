@@ -88,7 +88,8 @@ internal static class HelperChecks
 
     public static async Task<string?> RefuseGatewayAsync(
         IServiceProvider provider, string name, IWorkTurns turns, string user, CancellationToken token) =>
-        turns == WorkTurns.Always && provider.GetService<GatewayProbe>() is { } isGateway
+        turns == WorkTurns.Always
+        && (provider.GetKeyedService<GatewayProbe>(name) ?? provider.GetService<GatewayProbe>()) is { } isGateway
         && await isGateway(name, token).ConfigureAwait(false)
             ? $"{user} cannot work through a gateway, which serves only gets and scans. Set Endpoints to the nodes of "
                 + "a cluster."

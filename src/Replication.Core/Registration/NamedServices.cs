@@ -126,4 +126,5 @@ internal delegate Task<PartitionedStore> PartitionedStoreOpener(string name, Can
 internal delegate Task<IReadOnlyList<StoreInfo>> StoreLister(CancellationToken cancellationToken);
 
 /// <summary>Tells whether the registered client reaches a store through a gateway.</summary>
+/// <remarks>That of a keyed client is registered under the name of each of its stores and logs.</remarks>
 internal delegate Task<bool> GatewayProbe(string store, CancellationToken cancellationToken);

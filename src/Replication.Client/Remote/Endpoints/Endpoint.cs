@@ -61,15 +61,13 @@ internal sealed class Endpoint : IDisposable
             _connections[i] = new NodeConnection(channel, silenceTimeout, time);
         }
 
+        Probe = new(_connections[0].Channel, silenceTimeout)
+        {
+            ListsMembers = owner?.Peers is null,
+            Stamps = owner?.Stamps,
+        };
         Health = new EndpointHealth(
-            new NodeProbe(_connections[0].Channel, silenceTimeout)
-            {
-                ListsMembers = owner?.Peers is null,
-                Stamps = owner?.Stamps,
-            },
-            options.ConnectTimeout,
-            () => Array.ForEach(_connections, connection => connection.Reconnect()),
-            time);
+            Probe, options.ConnectTimeout, () => Array.ForEach(_connections, each => each.Reconnect()), time);
         Uploads = new(ObserveActivity, time);
     }
 
@@ -77,6 +75,8 @@ internal sealed class Endpoint : IDisposable
 
     /// <summary>Gets whether the options name this node. Such a node is never forgotten.</summary>
     public bool IsConfigured { get; init; }
+
+    public NodeProbe Probe { get; }
 
     public EndpointHealth Health { get; }
 

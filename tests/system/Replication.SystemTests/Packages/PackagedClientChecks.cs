@@ -24,6 +24,12 @@ internal static class PackagedClientChecks
         lines = await ScratchProject.DotnetAsync(worker, $"--Replication:Endpoints={endpoint}");
         Assert.Contains("read goodbye", lines);
 
+        // Editors find the schema of appsettings.json through this item.
+        lines = await ScratchProject.DotnetAsync(
+            "msbuild", Path.Combine(root.Path, "Worker"), "-getItem:JsonSchemaSegment");
+        JsonNode schema = JsonNode.Parse(string.Concat(lines))!["Items"]!["JsonSchemaSegment"]!.AsArray().Single()!;
+        Assert.Contains("\"Aspire\"", await File.ReadAllTextAsync((string)schema["FullPath"]!));
+
         async Task<string> BuildAsync(string name, string items)
         {
             string folder = Path.Combine(root.Path, name);
