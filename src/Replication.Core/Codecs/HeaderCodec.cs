@@ -30,9 +30,14 @@ internal static class HeaderCodec
 
         foreach ((string name, string value) in PairsOf(headers))
         {
-            if (string.IsNullOrEmpty(name) || value is null)
+            if (string.IsNullOrEmpty(name))
             {
-                return "a header with an empty name or a null value";
+                return "a header with an empty name";
+            }
+
+            if (value is null)
+            {
+                return $"a header {Quoted(name)} whose value is null";
             }
 
             try
@@ -41,11 +46,17 @@ internal static class HeaderCodec
             }
             catch (EncoderFallbackException)
             {
-                return "a header that is not valid Unicode; encode binary data as Base64";
+                return $"a header {Quoted(name)} that is not valid Unicode; encode binary data as Base64";
             }
         }
 
-        return textBytes > MaxTextBytes ? $"{textBytes} bytes of headers; the limit is {MaxTextBytes}" : null;
+        if (textBytes <= MaxTextBytes)
+        {
+            return null;
+        }
+
+        string largest = headers.MaxBy(pair => Strict.GetByteCount(pair.Key + pair.Value)).Key;
+        return $"{textBytes} bytes of headers; the limit is {MaxTextBytes}, and the largest is {Quoted(largest)}";
     }
 
     /// <summary>Writes valid headers, and returns their size.</summary>
@@ -91,6 +102,10 @@ internal static class HeaderCodec
 
         return headers.AsReadOnly();
     }
+
+    // The round trip replaces unpaired surrogates, which a logger may refuse.
+    private static string Quoted(string name) =>
+        $"'{Encoding.UTF8.GetString(Encoding.UTF8.GetBytes(name.Length <= 100 ? name : $"{name[..100]}..."))}'";
 
     private static bool TryTake(scoped ref ReadOnlySpan<byte> bytes, out ReadOnlySpan<byte> text)
     {

@@ -19,6 +19,8 @@ public sealed class LogProducer : IAsyncDisposable
     // Or from this size, so that the client, the leader and the disks work at the same time.
     private const int EarlyBatchBytes = 256 << 10;
 
+    private const string Stopped = " The producer has stopped: create another, or set OnRecordFailed.";
+
     private static readonly SendOutcome Unknown =
         new(new() { Outcome = WriteOutcome.Indeterminate, Detail = "the outcome of an earlier batch is unknown" });
 
@@ -96,7 +98,7 @@ public sealed class LogProducer : IAsyncDisposable
         TryAppendAsync(new LogMessage(value), cancellationToken);
 
     /// <summary>Appends a record after those of all earlier calls, which need not have completed.</summary>
-    /// <returns>The record's position.</returns>
+    /// <returns>The committed result, whose <see cref="LogAppendResult.Position"/> is the record's.</returns>
     /// <remarks>A failure does not stop later records. Cancellation ends only the wait, as Indeterminate. While the
     /// records of cancelled calls fill the buffer, new ones are rejected as Overloaded.</remarks>
     /// <exception cref="ArgumentException">The record is empty or too large, or so are its headers.</exception>
@@ -303,7 +305,7 @@ public sealed class LogProducer : IAsyncDisposable
                 if (isEnqueued && StopsOnFailure)
                 {
                     // The records that were accepted before it are still sent.
-                    _report.Failure = ExceptionDispatchInfo.Capture(BatchSender.FailureOf(Rejection));
+                    _report.Failure = ExceptionDispatchInfo.Capture(BatchSender.FailureOf(Rejection, Stopped));
                     Throw(_report);
                 }
 
@@ -456,13 +458,10 @@ public sealed class LogProducer : IAsyncDisposable
             LogAppendResult result = outcome.Result;
             count += _queued.Where(each => each.IsEnqueued && each.IsIndeterminate).Sum(each => each.Records.Count);
             string stored = result.Outcome == WriteOutcome.Indeterminate ? $"the first {count} may be" : "none is";
-            string advice = StopsOnFailure ? " Its producer has stopped: create another, or set OnRecordFailed." : "";
+            string advice = StopsOnFailure ? Stopped : "";
             _report.IsReported = false;
-            _report.Failure = outcome.Error ?? ExceptionDispatchInfo.Capture(
-                new WriteFailedException(result.Outcome, result.Reason, result.Detail)
-                {
-                    Scope = $" Of the last {records} records enqueued for log '{LogName}', {stored} stored.{advice}",
-                });
+            _report.Failure = outcome.ErrorWith(advice) ?? ExceptionDispatchInfo.Capture(BatchSender.FailureOf(
+                result, $" Of the last {records} records enqueued for log '{LogName}', {stored} stored.{advice}"));
             return (_report.Failure.SourceException, records);
         }
     }

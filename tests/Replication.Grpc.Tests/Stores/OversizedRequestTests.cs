@@ -67,6 +67,10 @@ public sealed class OversizedRequestTests : SingleNodeTest
             $"The record has {bytes} bytes; {limit}", async () => await log.TryAppendBatchAsync([new(record)]));
         await RefusedAsync(
             $"The record has {bytes} bytes; ValueBytesMax", async () => await producer.TryAppendAsync(record));
+        LogMessage labeled = new(new byte[1], new Dictionary<string, string> { ["h"] = new('x', 9_998) });
+        await RefusedAsync(
+            "The batch has 2000000 bytes of values and headers",
+            async () => await log.TryAppendBatchAsync([.. Enumerable.Repeat(labeled, 200)]));
     }
 
     [Fact]

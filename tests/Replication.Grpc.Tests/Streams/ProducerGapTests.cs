@@ -30,6 +30,7 @@ public sealed class ProducerGapTests
         await SendAsync(kept, 5);
         var error = await Assert.ThrowsAsync<KeyValueStoreException>(() => SendAsync(cut, 6));
         Assert.Contains("from position 4 on", error.Message, StringComparison.Ordinal);
+        Assert.Equal(!continues, error.Message.Contains("The producer has stopped", StringComparison.Ordinal));
         Assert.Equal(continues ? null : error, await Record.ExceptionAsync(() => SendAsync(cut, 4)));
         List<int> stored = continues ? [1, 2, 3, 5, 4] : [1, 2, 3, 5];
         Assert.Equal(stored, await scene.Log.ReadAsync(1).Select(each => each.Value.Length).ToListAsync());

@@ -20,6 +20,8 @@ public sealed class ProducerTests : SingleNodeTest
 
         LogAppendResult late = await producer.TryAppendAsync(new byte[1]);
         Assert.Equal((WriteOutcome.Rejected, RejectReason.Stopping), (late.Outcome, late.Reason));
+        var stop = await Assert.ThrowsAsync<WriteFailedException>(() => EnqueueAsync(producer, "a"));
+        Assert.Contains("The producer has stopped", stop.Message, StringComparison.Ordinal);
     }
 
     [Theory(Timeout = Limit)]
@@ -169,7 +171,7 @@ public sealed class ProducerTests : SingleNodeTest
         await Assert.ThrowsAsync<WriteFailedException>(() => EnqueueAsync(producer, "c"));
         var failure = await Assert.ThrowsAsync<WriteFailedException>(() => producer.FlushAsync());
 
-        Assert.Contains("OnRecordFailed", failure.Message, StringComparison.Ordinal);
+        Assert.Matches("The producer has stopped.*OnRecordFailed", failure.Message);
         Assert.Empty(await log.TextAsync());
     }
 
@@ -183,7 +185,7 @@ public sealed class ProducerTests : SingleNodeTest
         Task[] batch = [producer.SendAsync("b"), producer.SendAsync(new('x', 20_000)), producer.SendAsync("c")];
         open.SetResult();
 
-        await Assert.ThrowsAsync<ArgumentException>(() => producer.EnqueueAsync(Array.Empty<byte>()).AsTask());
+        await Assert.ThrowsAsync<ArgumentException>(null, () => producer.EnqueueAsync(Array.Empty<byte>()).AsTask());
         await Assert.ThrowsAsync<ArgumentException>(() => batch[1]);
         await Task.WhenAll(batch[0], batch[2]);
         Assert.Equal("a b c", await log.TextAsync());
@@ -246,7 +248,7 @@ public sealed class ProducerTests : SingleNodeTest
         foreach (int bytes in (int[])[1_500_000, 10_001])
         {
             await EnqueueAsync(producer, "a");
-            await Assert.ThrowsAsync<ArgumentException>(() => EnqueueAsync(producer, new string('x', bytes)));
+            await Assert.ThrowsAsync<ArgumentException>(null, () => EnqueueAsync(producer, new string('x', bytes)));
             await EnqueueAsync(producer, "b");
             await producer.FlushAsync();
         }
@@ -276,21 +278,26 @@ public sealed class ProducerTests : SingleNodeTest
     {
         await using var producer = new PartitionedLog("p", [LogOf(true)]).CreateProducer();
         string text = new('h', LogLimits.MaxHeaderBytes);
-        (string Key, LogMessage Record)[] bad =
+        (string Key, LogMessage Record, string Error)[] bad =
         [
-            ("k", new(new byte[1_500_000])), ("k", new(new byte[3_000_000])), (text, new(new byte[1])),
-            ("k", new(new byte[1], new Dictionary<string, string> { ["h"] = text[1..] })),
-            ("k", new(new byte[1], new Dictionary<string, string> { ["h"] = "\ud800" })),
+            ("k", new(new byte[1_500_000]), "1500000 bytes"), ("k", new(new byte[3_000_000]), "3000000 bytes"),
+            (text, new(new byte[1]), "key"), ("k", With("h", text[1..]), "the largest is 'h'"),
+            ("k", With("h", "\ud800"), "header 'h' that is not valid"), ("k", With("h\ud800", ""), "header 'h\ufffd'"),
+            ("k", With("h", null), "header 'h' whose value is null"),
         ];
-        foreach ((string key, LogMessage record) in bad)
+        foreach ((string key, LogMessage record, string expected) in bad)
         {
             await producer.EnqueueAsync("k", "a"u8.ToArray());
-            await Assert.ThrowsAnyAsync<ArgumentException>(() => producer.EnqueueAsync(key, record).AsTask());
+            var error = await Assert.ThrowsAsync<ArgumentException>(() => producer.EnqueueAsync(key, record).AsTask());
+            Assert.Contains(expected, error.Message, StringComparison.Ordinal);
         }
 
         await producer.FlushAsync();
 
-        Assert.Equal("a a a a a", await LogOf(false).TextAsync());
+        Assert.Equal("a a a a a a a", await LogOf(false).TextAsync());
+
+        static LogMessage With(string name, string? value) =>
+            new(new byte[1], new Dictionary<string, string> { [name] = value! });
     }
 
     [Fact(Timeout = Limit)]

@@ -5,6 +5,7 @@ using Replication.Errors;
 namespace Replication;
 
 /// <summary>Validates the arguments of calls on a log. The caller and the node both do.</summary>
+/// <remarks>The error for a record names no parameter, because producers and other helpers pass it on.</remarks>
 internal static class LogArguments
 {
     /// <summary>The largest record there can be.</summary>
@@ -22,7 +23,7 @@ internal static class LogArguments
     {
         if (FindSizeProblem(record.Length, maxRecordBytes) is { } problem)
         {
-            throw new ArgumentException($"The record has {problem}", nameof(record));
+            throw new ArgumentException($"The record has {problem}");
         }
     }
 
@@ -53,7 +54,7 @@ internal static class LogArguments
             if (problem is not null)
             {
                 throw new ArgumentException(
-                    $"{(count == 1 ? "The record" : $"Record {i + 1} of the batch")} has {problem}", nameof(records));
+                    $"{(count == 1 ? "The record" : $"Record {i + 1} of the batch")} has {problem}");
             }
 
             bytes += value.Length + textBytes;
@@ -63,7 +64,8 @@ internal static class LogArguments
         return count == 1 || bytes <= LogLimits.MaxBatchBytes
             ? ((int)bytes, headerCount)
             : throw new ArgumentException(
-                $"The batch has {bytes} bytes; the limit is {LogLimits.MaxBatchBytes}. Split it.", nameof(records));
+                $"The batch has {bytes} bytes of values and headers; the limit is {LogLimits.MaxBatchBytes}. Split it.",
+                nameof(records));
     }
 
     public static void CheckCondition(LogAppendCondition condition)

@@ -23,7 +23,7 @@ public sealed class PartitionedProducer : IAsyncDisposable
         _producers = [.. log.Partitions.Select(partition => partition.CreateProducer(share))];
     }
 
-    /// <summary>Appends a record, and returns its position in the key's partition.</summary>
+    /// <summary>Appends a record. The result has its position in the key's partition.</summary>
     /// <exception cref="WriteFailedException">The write was rejected, or its outcome is unknown.</exception>
     public ValueTask<LogAppendResult> AppendAsync(
         string partitionKey, ReadOnlyMemory<byte> value, CancellationToken cancellationToken = default) =>

@@ -159,8 +159,8 @@ internal sealed class BatchSender(
         }
     }
 
-    public static WriteFailedException FailureOf(LogAppendResult result) =>
-        new(result.Outcome, result.Reason, result.Detail);
+    public static WriteFailedException FailureOf(LogAppendResult result, string? scope = null) =>
+        new(result.Outcome, result.Reason, result.Detail) { Scope = scope };
 
     // A probe stores nothing, so its unknown outcome says nothing about the batch.
     private static WriteFailedException FailureOfProbe(LogAppendResult probe) => FailureOf(

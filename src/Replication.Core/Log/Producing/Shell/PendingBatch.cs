@@ -18,6 +18,12 @@ internal readonly record struct SendOutcome(LogAppendResult Result, ExceptionDis
 
     public Exception ToException() => Error?.SourceException ?? BatchSender.FailureOf(Result);
 
+    /// <summary>Gets the exception, with advice after its message if it is one of this library.</summary>
+    public ExceptionDispatchInfo? ErrorWith(string advice) =>
+        advice.Length > 0 && Error?.SourceException is ReplicationException error
+            ? ExceptionDispatchInfo.Capture(error.WithSuffix(advice))
+            : Error;
+
     /// <summary>Explains a refusal to the flushes of a producer that has no callback.</summary>
     public ExceptionDispatchInfo AsSkipped(string log) => ExceptionDispatchInfo.Capture(new ArgumentException(
         $"Log '{log}' refused an enqueued record, and its producer went on with the others. Every flush reports this "
