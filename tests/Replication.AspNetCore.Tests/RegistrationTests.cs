@@ -12,8 +12,8 @@ public sealed class RegistrationTests : Applications
     [InlineData("orders", false, 0)]
     [InlineData("orders, users, carts", false, 1)]
     [InlineData("orders, users", true, 0)]
-    public async Task Several_stores_without_a_default_get_a_warning_at_the_start(
-        string stores, bool hasDefault, int warnings)
+    public async Task Several_stores_without_a_default_are_listed_at_the_start_without_a_warning(
+        string stores, bool hasDefault, int notices)
     {
         using LoggedEvents log = new();
         IHost app = Build($"Endpoints={Address(1)}", (services, section) =>
@@ -28,10 +28,11 @@ public sealed class RegistrationTests : Applications
 
         await app.StartAsync();
 
-        Assert.Equal(warnings, log.With(4034).Length);
+        Assert.Equal(notices, log.With(4034).Length);
+        Assert.DoesNotContain(log.Problems, problem => problem.Id == 4034);
         Assert.All(log.With(4034), text => Assert.Contains(stores, text, StringComparison.Ordinal));
-        Assert.Equal(warnings == 0, Record.Exception(() => Store(app)) is null);
-        Assert.Equal(warnings == 0, Record.Exception(app.Services.GetRequiredService<IKeyValueReader>) is null);
+        Assert.Equal(notices == 0, Record.Exception(() => Store(app)) is null);
+        Assert.Equal(notices == 0, Record.Exception(app.Services.GetRequiredService<IKeyValueReader>) is null);
     }
 
     [Theory]

@@ -61,7 +61,7 @@ internal static class NamedServices
         if (KeysOf<T>(services).Length > 1)
         {
             services.AddHostedService(
-                provider => new AmbiguityWarning<T>(services, provider.GetService<ILoggerFactory>()));
+                provider => new AmbiguityNotice<T>(services, provider.GetService<ILoggerFactory>()));
         }
     }
 

@@ -20,9 +20,8 @@ internal static partial class RegistrationEvents
         + "cancellation token to every call that waits.")]
     public static partial void JobIgnoresCancellation(this ILogger logger, string job, double seconds);
 
-    [LoggerMessage(4034, LogLevel.Warning,
-        "Several {Type} services are registered: {Names}. Injecting one without [FromKeyedServices(\"NAME\")] will "
-        + "fail. To choose a default, register one of them again without a key.")]
+    [LoggerMessage(4034, LogLevel.Information,
+        "Several {Type} services are registered, which [FromKeyedServices(\"NAME\")] tells apart: {Names}.")]
     public static partial void InjectionIsAmbiguous(this ILogger logger, string type, string names);
 
     [LoggerMessage(4037, LogLevel.Information, "Job '{Job}' runs its occurrence of {ScheduledAt:O}.")]

@@ -4,8 +4,9 @@ using Microsoft.Extensions.Logging;
 
 namespace Replication.Stores;
 
-/// <summary>Warns at the start that injecting a type without a key will fail.</summary>
-internal sealed class AmbiguityWarning<T>(IServiceCollection services, ILoggerFactory? loggers) : IHostedService
+/// <summary>Logs at the start the keys of a type that cannot be injected without one.</summary>
+/// <remarks>It is no warning, because the application may already use the keys everywhere.</remarks>
+internal sealed class AmbiguityNotice<T>(IServiceCollection services, ILoggerFactory? loggers) : IHostedService
     where T : class
 {
     public Task StartAsync(CancellationToken cancellationToken)
