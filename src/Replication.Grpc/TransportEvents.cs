@@ -91,7 +91,8 @@ internal static partial class TransportEvents
     public static partial void StateMachineInputFailed(this ILogger logger, string group, Exception error);
 
     [LoggerMessage(2080, LogLevel.Warning,
-        "No access policy is set, so every client of {Address} may use all data. Set Access.PolicyFile (--policy).")]
+        "No access policy is set, so every client of {Address} may use all data. Name a policy file in the setting "
+        + "Policy (--policy).")]
     public static partial void NoPolicy(this ILogger logger, Uri address);
 
     [LoggerMessage(2089, LogLevel.Warning,
@@ -102,7 +103,7 @@ internal static partial class TransportEvents
     public static partial void TokenKeysNotLoaded(this ILogger logger, string reason);
 
     [LoggerMessage(2082, LogLevel.Error,
-        "Access.AuditLog is '{Log}', but this node has no such replicated log. Add it to keep audit events there.")]
+        "AuditLog is '{Log}', but this node has no such replicated log. Add it to keep audit events there.")]
     public static partial void AuditLogMissing(this ILogger logger, string log);
 
     [LoggerMessage(2083, LogLevel.Warning,

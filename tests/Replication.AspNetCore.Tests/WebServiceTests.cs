@@ -99,8 +99,11 @@ public sealed class WebServiceTests
 
         await BuyAsync(http);
 
-        await UntilAsync(async () => log.Problems is not [] || await QueuedKeysAsync(factory.Services) == 0);
-        Assert.Empty(log.Problems);
+        await UntilAsync(async () => Problems().Any() || await QueuedKeysAsync(factory.Services) == 0);
+        Assert.Empty(Problems());
+
+        // A starved machine causes the warnings of a paused process and of a slow thread pool.
+        IEnumerable<(int Id, string Text)> Problems() => log.Problems.Where(each => each.Id is not (1017 or 1019));
     }
 
     [Fact]

@@ -16,6 +16,8 @@ namespace Replication.Grpc.Peers;
 /// </remarks>
 internal sealed class PeerConnection : IDisposable
 {
+    public const string ClosedByPeer = "The peer closed the connection.";
+
     private const int WriteBytesAim = 128 << 10;
     private readonly PeerLinkSettings _settings;
     private readonly PeerQueue _queue;
@@ -123,7 +125,7 @@ internal sealed class PeerConnection : IDisposable
 
         if (!_hasSentAll)
         {
-            throw new IOException("The peer closed the connection.");
+            throw new IOException(ClosedByPeer);
         }
     }
 

@@ -75,14 +75,15 @@ internal sealed class PeerLink : IAsyncDisposable
     public Task WhenUp => _up.Task;
 
     /// <summary>Gets why the last attempt to connect failed; null if it did not.</summary>
-    public string? LastFailure => Volatile.Read(ref _lastFailure)?.Message;
+    public string? LastFailure => Volatile.Read(ref _lastFailure) is { } error ? ReasonOf(error) : null;
 
     /// <summary>Gets for how long and why messages cannot leave; null while they can.</summary>
     public PeerOutage? Outage => _isUp ? null : Volatile.Read(ref _lastFailure) switch
     {
         ReplicationException e and not StorageFailedException =>
             new(Downtime, $"it does not reply like a node ({e.Message.TrimEnd('.')})", IsRefused: true),
-        var e => new(Downtime, e?.Message, IsRefused: e is PeerRefusedException or AuthenticationException),
+        var e => new(
+            Downtime, e is null ? null : ReasonOf(e), IsRefused: e is PeerRefusedException or AuthenticationException),
     };
 
     private TimeSpan Downtime => _settings.Time.GetElapsedTime(Volatile.Read(ref _downAt));
@@ -268,7 +269,7 @@ internal sealed class PeerLink : IAsyncDisposable
 
     private void Failed(Uri address, Exception error, CancellationToken stopping)
     {
-        string reason = error.Message;
+        string reason = ReasonOf(error);
         if (stopping.IsCancellationRequested)
         {
             return;
@@ -285,9 +286,13 @@ internal sealed class PeerLink : IAsyncDisposable
                 _delay.Reset();
             }
         }
-        else if (Interlocked.Exchange(ref _lastFailure, error)?.Message != reason)
+        else if (Interlocked.Exchange(ref _lastFailure, error) is not { } last || ReasonOf(last) != reason)
         {
             _logger.PeerUnreachable(_settings.Peer.Value, address, reason.TrimEnd('.'));
         }
     }
+
+    // A peer that stops during a handshake ends the stream, and the runtime's text for that sounds like damaged data.
+    private static string ReasonOf(Exception error) =>
+        error is EndOfStreamException ? PeerConnection.ClosedByPeer : error.Message;
 }

@@ -13,24 +13,24 @@ internal static partial class RaftEvents
     public static partial void LeadershipTaken(this ILogger logger, string groupName, int nodeId, long term);
 
     [LoggerMessage(1003, LogLevel.Information,
-        "Group {GroupName}: node {NodeId} lost leadership in term {Term}; the leader is {Leader} (0: unknown).")]
-    public static partial void LeadershipLost(this ILogger logger, string groupName, int nodeId, long term, int leader);
+        "Group {GroupName}: node {NodeId} stepped down as leader of term {Term}.")]
+    public static partial void LeadershipLost(this ILogger logger, string groupName, int nodeId, long term);
 
     [LoggerMessage(1004, LogLevel.Information, "Group {GroupName}: node {NodeId} follows leader {Leader} in term "
         + "{Term}.")]
     public static partial void LeaderFollowed(this ILogger logger, string groupName, int nodeId, int leader, long term);
 
-    [LoggerMessage(1005, LogLevel.Information, "Group {GroupName}: node {NodeId} recovered at term {Term}: "
-        + "checkpoint at {Checkpoint}, log from {First} to {Last}.")]
+    [LoggerMessage(1005, LogLevel.Information, "Group {GroupName}: node {NodeId} opened its replica in term {Term}, "
+        + "with {Entries} entries in the Raft log. The last index is {Last}, and the checkpoint's is {Checkpoint}.")]
     public static partial void GroupRecovered(this ILogger logger, string groupName, int nodeId, long term,
-        long checkpoint, long first, long last);
+        long entries, long last, long checkpoint);
 
     [LoggerMessage(1006, LogLevel.Error,
         "Node {NodeId} has faulted. All calls now fail and its connections are closed. Fix the cause, then restart the "
         + "node.")]
     public static partial void HostFaulted(this ILogger logger, Exception error, int nodeId);
 
-    [LoggerMessage(1007, LogLevel.Information, "Node {NodeId} starts with {GroupCount} groups; seed {Seed}.")]
+    [LoggerMessage(1007, LogLevel.Information, "Node {NodeId} starts with {GroupCount} groups; random seed {Seed}.")]
     public static partial void HostStarted(this ILogger logger, int nodeId, int groupCount, ulong seed);
 
     [LoggerMessage(1008, LogLevel.Information, "Node {NodeId} stopped.")]
@@ -80,7 +80,8 @@ internal static partial class RaftEvents
     public static partial void StateMachineStuck(this ILogger logger, string groupName, long milliseconds);
 
     [LoggerMessage(1019, LogLevel.Warning, "Thread pool starvation: a work item has waited {Milliseconds} ms "
-        + "({Threads} threads, {Queued} items queued). Requests and peer traffic are delayed. Remove blocking calls "
-        + "such as Task.Wait and Task.Result from pool threads, or raise ThreadPool.SetMinThreads.")]
+        + "({Threads} threads, {Queued} items queued). Requests and peer traffic are delayed. The process may be short "
+        + "of CPU time. If it repeats while CPUs are idle, look for code that blocks pool threads, such as Task.Wait "
+        + "or Task.Result.")]
     public static partial void ThreadPoolStarved(this ILogger logger, long milliseconds, int threads, long queued);
 }

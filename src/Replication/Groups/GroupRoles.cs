@@ -44,9 +44,10 @@ internal static class GroupRoles
         }
         else if (before.Role == RaftRole.Leader && !group.Raft.IsLeader)
         {
-            turn.Logger.LeadershipLost(group.Name, self.Value, before.CurrentTerm.Value, status.Leader.Value);
+            turn.Logger.LeadershipLost(group.Name, self.Value, before.CurrentTerm.Value);
         }
-        else if (!status.Leader.IsNone && status.Leader != self && before.Leader != status.Leader)
+
+        if (!status.Leader.IsNone && status.Leader != self && before.Leader != status.Leader)
         {
             turn.Logger.LeaderFollowed(group.Name, self.Value, status.Leader.Value, status.CurrentTerm.Value);
         }

@@ -109,8 +109,8 @@ internal sealed class ReplicaGroup : IDisposable
         Presence?.Update();
         Publish();
         turn.Logger.GroupRecovered(
-            Name, _raft.Self.Value, Raft.CurrentTerm.Value, CheckpointId.Index.Value, _log.Base.Index.Value + 1,
-            _log.LastIndex.Value);
+            Name, _raft.Self.Value, Raft.CurrentTerm.Value, _log.LastIndex.Value - _log.Base.Index.Value,
+            _log.LastIndex.Value, CheckpointId.Index.Value);
         if (origin.Leftovers.Whole is { } finished)
         {
             turn.Logger.SnapshotInstalled(Name, finished.Id.Index.Value);

@@ -1,3 +1,4 @@
+using System.Runtime;
 using Microsoft.Extensions.Logging;
 using Replication.Diagnostics;
 
@@ -7,7 +8,9 @@ namespace Replication.Runtime;
 /// <param name="logger">Receives the warning.</param>
 /// <param name="time">The clock.</param>
 /// <param name="queue">Queues a work item.</param>
-internal sealed class ThreadPoolWatch(ILogger logger, TimeProvider time, Action<IThreadPoolWorkItem> queue)
+/// <param name="compilationTime">Gets how long the JIT compiler has run in this process.</param>
+internal sealed class ThreadPoolWatch(
+    ILogger logger, TimeProvider time, Action<IThreadPoolWorkItem> queue, Func<TimeSpan> compilationTime)
     : IThreadPoolWorkItem
 {
     public static readonly TimeSpan CheckInterval = TimeSpan.FromMilliseconds(100);
@@ -19,11 +22,14 @@ internal sealed class ThreadPoolWatch(ILogger logger, TimeProvider time, Action<
     private volatile bool _isQueued;
     private long _checkedAt = time.GetTimestamp();
     private long _queuedAt;
+    private TimeSpan _compiledBefore;
     private int _missedChecks;
     private long? _warnedAt;
 
     public ThreadPoolWatch(ILogger logger)
-        : this(logger, TimeProvider.System, static item => ThreadPool.UnsafeQueueUserWorkItem(item, preferLocal: false))
+        : this(
+            logger, TimeProvider.System, static item => ThreadPool.UnsafeQueueUserWorkItem(item, preferLocal: false),
+            static () => JitInfo.GetCompilationTime())
     {
     }
 
@@ -38,10 +44,10 @@ internal sealed class ThreadPoolWatch(ILogger logger, TimeProvider time, Action<
         _checkedAt = time.GetTimestamp();
         if (!_isQueued)
         {
-            (_isQueued, _queuedAt, _missedChecks) = (true, _checkedAt, 0);
+            (_isQueued, _queuedAt, _missedChecks, _compiledBefore) = (true, _checkedAt, 0, compilationTime());
             queue(this);
         }
-        else if (++_missedChecks >= MissedChecksMax
+        else if (++_missedChecks >= MissedChecksMax && !IsCompiling()
             && (_warnedAt is not { } last || time.GetElapsedTime(last) >= WarningInterval))
         {
             _warnedAt = time.GetTimestamp();
@@ -52,4 +58,7 @@ internal sealed class ThreadPoolWatch(ILogger logger, TimeProvider time, Action<
     }
 
     void IThreadPoolWorkItem.Execute() => _isQueued = false;
+
+    // At a start, the pool's threads compile code for seconds. That passes, and the application cannot change it.
+    private bool IsCompiling() => compilationTime() - _compiledBefore >= time.GetElapsedTime(_queuedAt) / 2;
 }

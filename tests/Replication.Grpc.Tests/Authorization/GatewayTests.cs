@@ -84,7 +84,7 @@ public sealed class GatewayTests : GuardedNodeTest
         await Assert.ThrowsAsync<ArgumentException>(() => store.PutStringAsync("a", "1"));
         await Assert.ThrowsAsync<ArgumentException>(() => Watches.StartAsync(store));
         await Assert.ThrowsAsync<GroupNotFoundException>(() => client.KeyValueStore("kv").GetStringAsync("a"));
-        await log.LineAsync(2080, "No access policy");
+        await log.LineAsync(2080, "the setting Policy (--policy)");
     }
 
     internal sealed class Reader(Func<GatewayRead, IKeyValueHistory> source, GatewayCoverageStatus status = default)

@@ -28,6 +28,19 @@ public class PeerConnectionTests
     }
 
     [Fact]
+    public async Task A_peer_that_stops_during_the_handshake_is_reported_to_have_closed_the_connection()
+    {
+        using RawListener peer = new(_members[1]);
+        await using TestNode one = await new TestNode(1, _members, time: _time).StartAsync();
+        (TcpClient control, _) = await peer.AcceptAsync();
+        using (control)
+        {
+            control.Client.Shutdown(SocketShutdown.Send);
+            Assert.Contains("The peer closed the connection", await one.Log.LineAsync(2032), StringComparison.Ordinal);
+        }
+    }
+
+    [Fact]
     public async Task An_answer_that_is_too_long_for_a_hello_is_not_waited_for()
     {
         using RawListener peer = new(_members[1]);

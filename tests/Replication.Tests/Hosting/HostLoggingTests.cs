@@ -1,6 +1,8 @@
 using System.Collections.Concurrent;
+using System.Text.RegularExpressions;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Time.Testing;
+using Replication.Hosting;
 using Replication.Runtime;
 
 namespace Replication.Tests.Hosting;
@@ -41,16 +43,23 @@ public sealed class HostLoggingTests
     }
 
     [Theory]
-    [InlineData(100, 0)]
-    [InlineData(500, 2)]
-    [InlineData(int.MaxValue, 2)]
-    public void A_starved_thread_pool_is_reported_once_a_minute(int freeThreadEveryMs, int warnings)
+    [InlineData(100, 0, 0)]
+    [InlineData(500, 0, 2)]
+    [InlineData(int.MaxValue, 0, 2)]
+    [InlineData(500, 90_000, 0)]
+    [InlineData(500, 40_000, 1)]
+    [InlineData(int.MaxValue, 5_000, 2)]
+    public void A_starved_thread_pool_is_reported_once_a_minute_unless_it_compiles_code(
+        int freeThreadEveryMs, int compilesForMs, int warnings)
     {
         FakeTimeProvider time = new();
         Queue<IThreadPoolWorkItem> pool = new();
-        ThreadPoolWatch watch = new(new CallbackLogger(_lines.Enqueue), time, pool.Enqueue);
+        int now = 0;
+        ThreadPoolWatch watch = new(
+            new CallbackLogger(_lines.Enqueue), time, pool.Enqueue,
+            () => TimeSpan.FromMilliseconds(Math.Min(now, compilesForMs)));
 
-        for (int now = 0; now < 90_000; now += 100)
+        for (; now < 90_000; now += 100)
         {
             time.Advance(TimeSpan.FromMilliseconds(100));
             watch.Check();
@@ -61,14 +70,36 @@ public sealed class HostLoggingTests
         }
 
         Assert.Equal(warnings, _lines.Count);
-        Assert.All(_lines, line => Assert.StartsWith("Thread pool starvation", line, StringComparison.Ordinal));
+        Assert.All(_lines, line => Assert.Matches("^Thread pool starvation.* CPU time.*If it repeats.*Task", line));
+    }
+
+    [Fact]
+    public async Task A_start_and_a_handover_are_logged_without_placeholder_numbers()
+    {
+        await using TestCluster cluster = new(TestCluster.InMemory(3)) { Loggers = new CallbackLogger(_lines.Enqueue) };
+        await cluster.StartAllAsync();
+        ReplicaHost leader = await cluster.LeaderAsync();
+        string node = $"Group {TestCluster.Store}: node {leader.NodeId}";
+
+        await cluster.StopNodeAsync(leader);
+
+        await UntilAsync(() => _lines.Any(line => Regex.IsMatch(line, $@"^{node} stepped down .* term \d+\.$")));
+        Assert.Contains(_lines, line => Regex.IsMatch(line, $"^{node} opened its replica in term 0, with 0 entries"));
     }
 
     private static void Write(QueuedLogger logger, string line) =>
         logger.Log(LogLevel.Information, default, line, null, (text, _) => text);
 
-    private sealed class CallbackLogger(Action<string> write) : ILogger
+    private sealed class CallbackLogger(Action<string> write) : ILogger, ILoggerFactory
     {
+        public ILogger CreateLogger(string categoryName) => this;
+
+        public void AddProvider(ILoggerProvider provider) => throw new NotSupportedException();
+
+        public void Dispose()
+        {
+        }
+
         public IDisposable? BeginScope<TState>(TState state)
             where TState : notnull => null;
 
