@@ -73,7 +73,7 @@ internal static class ReportLine
 
     public static void Write(JsonObject line)
     {
-        Console.Out.WriteLine(line.ToJsonString());
+        Console.Out.WriteLine(line.ToJsonLine());
         Console.Out.Flush();
     }
 }

@@ -190,7 +190,7 @@ public sealed class DashboardTests : Applications
         DashboardState all = await UntilAsync(app, state => Task.FromResult(state.Work is
         { Jobs.Count: 2, Outboxes.Count: 2, Queues.Count: 2, Indexes.Count: 4 }
             && state.Work.Indexes.All(row => row.Duplicates == 1)), Token("root"));
-        Assert.All(all.Work.Indexes, index => Assert.Equal("Invalid", index.Status));
+        Assert.All(all.Work.Indexes, index => Assert.True(index is { Status: "Invalid", Scanned: null }, $"{index}"));
 
         using HttpResponseMessage response = await GetAsync(app, Token("ann"));
         string text = await response.Content.ReadAsStringAsync();

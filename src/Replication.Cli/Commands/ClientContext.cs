@@ -188,7 +188,7 @@ internal sealed class ClientContext
             : error;
     }
 
-    public void Print(string text, JsonObject json) => Console.WriteLine(IsJson ? json.ToJsonString() : text);
+    public void Print(string text, JsonObject json) => Console.WriteLine(IsJson ? json.ToJsonLine() : text);
 
     /// <summary>Tells that a write fell back, which plain output would not show.</summary>
     public void ReportDurability(WriteDurability requested, WriteDurability reached)

@@ -39,7 +39,7 @@ internal sealed class GatewayReader(FederatedReader reader) : IGatewayReader
             ["steps"] = new JsonArray([.. plan.Steps.Select(ToJson)]),
             ["excluded"] = new JsonArray([.. plan.Excluded.Select(ToJson)]),
         })]);
-        return new(new JsonObject { ["key"] = DataText.Escape(key.Span), ["plans"] = plans }.ToJsonString());
+        return new(new JsonObject { ["key"] = DataText.Escape(key.Span), ["plans"] = plans }.ToJsonLine());
     }
 
     private static JsonObject ToJson(PlannedSource source) => new()

@@ -1,6 +1,8 @@
 using System.Buffers;
 using System.Globalization;
 using System.Text;
+using System.Text.Encodings.Web;
+using System.Text.Json;
 using System.Text.Json.Nodes;
 using System.Text.Unicode;
 
@@ -9,6 +11,10 @@ namespace Replication.Cli.Output;
 /// <summary>Formats keys and values, which are arbitrary bytes.</summary>
 internal static class DataText
 {
+    // The default encoder is meant for HTML, and also escapes quotes, '+' and all letters beyond ASCII.
+    private static readonly JsonSerializerOptions Readable =
+        new() { Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping };
+
     /// <summary>Escapes control characters, invalid UTF-8 and backslashes. The result is reversible.</summary>
     public static string Escape(ReadOnlySpan<byte> data) => Escape(data, backslash: @"\\");
 
@@ -18,6 +24,15 @@ internal static class DataText
     /// <summary>Formats a key and its value, separated by a tab.</summary>
     public static string Row(KeyValueItem item, bool keyOnly = false) =>
         keyOnly ? Escape(item.Key.Span) : $"{Escape(item.Key.Span)}\t{Escape(item.Value.Span)}";
+
+    /// <summary>Formats JSON as one line that people can read, and that has no control characters.</summary>
+    public static string ToJsonLine(this JsonNode json)
+    {
+        string line = json.ToJsonString(Readable);
+        return Ascii.IsValid(line)
+            ? line
+            : string.Concat(line.EnumerateRunes().Select(rune => IsControl(rune) ? $@"\u{rune.Value:X4}" : $"{rune}"));
+    }
 
     public static JsonObject ToJson(LogRecord record)
     {

@@ -88,7 +88,8 @@ internal sealed class NodeSettings : INodeSettings
     /// <summary>Gets the settings of the network.</summary>
     public GrpcTransportOptions Network { get; } = new();
 
-    /// <summary>Gets, by flag, the key, variable or flag that last gave each setting.</summary>
+    /// <summary>Gets, by flag, the key, variable or flag that last gave each setting. With a settings file, it
+    /// also has the keys of the settings that were not given.</summary>
     public Dictionary<string, string> Origins { get; } = [];
 
     GrpcTransportOptions INodeSettings.Transport => Network;

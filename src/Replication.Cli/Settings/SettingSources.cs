@@ -48,12 +48,17 @@ internal static class SettingSources
                 ExitCode.BadSetting, $"{unread} is no longer read. Rename it and pass it with --config, or delete it.");
         }
 
-        return Apply(parsed,
-        [
-            .. parsed.ValuesOf(SettingOptions.Config).SelectMany(FromFile),
-            .. FromEnvironment(environment),
-            .. FromCommandLine(parsed),
-        ]);
+        string[] files = [.. parsed.ValuesOf(SettingOptions.Config)];
+        NodeSettings settings = Apply(
+            parsed, [.. files.SelectMany(FromFile), .. FromEnvironment(environment), .. FromCommandLine(parsed)]);
+
+        // Whoever uses a file adds a missing setting there.
+        foreach (Setting setting in files is [] ? [] : SettingTable.All)
+        {
+            settings.Origins.TryAdd(setting.Option, $"{Section}:{setting.Name} ({setting.Option})");
+        }
+
+        return settings;
     }
 
     /// <summary>Reads the command line alone.</summary>

@@ -1,5 +1,4 @@
 using System.Text;
-using System.Text.Encodings.Web;
 using System.Text.Json;
 using System.Text.Json.Nodes;
 using Replication.Cli.Output;
@@ -12,10 +11,6 @@ namespace Replication.Cli.Transfer;
 internal static class DecisionsFile
 {
     private const string DefaultName = "decisions.jsonl";
-
-    // People read the file, and most values are JSON.
-    private static readonly JsonSerializerOptions Readable =
-        new() { Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping };
 
     /// <summary>Gets the file's path. The default one does not match a pattern for the report's name.</summary>
     public static string PathFor(string input, string? chosen)
@@ -51,7 +46,7 @@ internal static class DecisionsFile
             {
                 await foreach (ItemDecision decision in import.ReadDecisionsAsync(default))
                 {
-                    string line = ToJson(store, decision).ToJsonString(Readable);
+                    string line = ToJson(store, decision).ToJsonLine();
                     await output.WriteAsync(Encoding.UTF8.GetBytes(line + "\n"));
                 }
             }

@@ -4,6 +4,8 @@ namespace Replication;
 /// instead.</summary>
 public class ReplicationException : Exception
 {
+    private string? _suffix;
+
     /// <summary>Creates an error.</summary>
     /// <param name="message">What failed, with which values, and what to do.</param>
     /// <param name="innerException">What caused it.</param>
@@ -14,4 +16,15 @@ public class ReplicationException : Exception
 
     /// <summary>Gets whether the call can be repeated, on this node or another, without taking effect twice.</summary>
     public virtual bool IsSafeToRetry => false;
+
+    /// <inheritdoc/>
+    public override string Message => base.Message + _suffix;
+
+    /// <summary>Makes an error of the same type with a longer message. Other callers may share this one.</summary>
+    internal ReplicationException WithSuffix(string suffix)
+    {
+        var copy = (ReplicationException)MemberwiseClone();
+        copy._suffix += suffix;
+        return copy;
+    }
 }

@@ -90,8 +90,9 @@ internal sealed record WorkView(
         (Condition health, string status) = !parts.Any(part => part.IsInvalid) ? (Condition.Idle, "Building")
             : parts.All(part => part.DuplicateValues + part.UnindexableItems == 0) ? (Condition.Idle, "Upgrading")
             : (Condition.Warning, "Invalid");
+        long? scanned = parts.All(part => part.IsInvalid) ? null : parts.Sum(part => part.ScannedKeys);
         return new(
-            store, parts[0].Name, parts[0].Prefix, health, status, parts.Sum(part => part.ScannedKeys),
+            store, parts[0].Name, parts[0].Prefix, health, status, scanned,
             parts.Sum(part => part.DuplicateValues), parts.Sum(part => part.UnindexableItems + part.OutdatedItems));
     }
 }
@@ -116,7 +117,8 @@ internal sealed record JobView(
     public double? Duration { get; init; }
 }
 
-/// <summary>An index that is not ready. <paramref name="Items"/> counts those that it cannot index.</summary>
+/// <summary>An index that is not ready. <paramref name="Items"/> counts those that it cannot index.
+/// <paramref name="Scanned"/> is the progress of its build, and null after that.</summary>
 internal sealed record IndexView(
-    string Group, string Name, string Prefix, Condition Health, string Status, long Scanned, long Duplicates,
+    string Group, string Name, string Prefix, Condition Health, string Status, long? Scanned, long Duplicates,
     long Items);

@@ -117,7 +117,7 @@ internal static class StoreCommands
         {
             foreach (StoreInfo store in stores)
             {
-                Console.WriteLine(JsonOf(store).ToJsonString());
+                Console.WriteLine(JsonOf(store).ToJsonLine());
             }
 
             return;

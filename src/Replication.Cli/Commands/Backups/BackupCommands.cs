@@ -393,7 +393,7 @@ internal static class BackupCommands
     {
         if (parsed.GetValue(CommandLine.Json) || rows is [])
         {
-            Array.ForEach(rows, row => Console.WriteLine(row.ToJsonString()));
+            Array.ForEach(rows, row => Console.WriteLine(row.ToJsonLine()));
             return;
         }
 

@@ -34,7 +34,7 @@ internal static class ItemRows
 
         foreach (ItemRow row in rows)
         {
-            Console.WriteLine(context.IsJson ? JsonOf(row).ToJsonString() : DataText.Row(row.Item, keysOnly));
+            Console.WriteLine(context.IsJson ? JsonOf(row).ToJsonLine() : DataText.Row(row.Item, keysOnly));
         }
 
         JsonObject JsonOf(ItemRow row)

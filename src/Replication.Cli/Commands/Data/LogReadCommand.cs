@@ -170,7 +170,7 @@ internal static class LogReadCommand
                 json["cursor"] = cursor.ToString();
             }
 
-            return json.ToJsonString();
+            return json.ToJsonLine();
         }
 
         string Row(LogRecord record, int? partition, PartitionedPosition? _) =>

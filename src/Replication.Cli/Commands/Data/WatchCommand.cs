@@ -76,7 +76,7 @@ internal static class WatchCommand
 
             foreach (KeyValueChange change in batch.Changes.TakeWhile(change => change.Revision <= last))
             {
-                Console.WriteLine(context.IsJson ? JsonOf(change, batch).ToJsonString() : TextOf(change));
+                Console.WriteLine(context.IsJson ? JsonOf(change, batch).ToJsonLine() : TextOf(change));
                 last = --remaining == 0 ? change.Revision : last;
             }
 
@@ -148,7 +148,7 @@ internal static class WatchCommand
                 json?.Add("cursor", $"{batch.Position.With(batch.Partition, PositionOf(change, batch.Source!))}");
             }
 
-            Console.WriteLine(json?.ToJsonString() ?? $"{batch.Partition}:{TextOf(change)}");
+            Console.WriteLine(json?.ToJsonLine() ?? $"{batch.Partition}:{TextOf(change)}");
             if (isAtLimit)
             {
                 return false;

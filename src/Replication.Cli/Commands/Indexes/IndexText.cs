@@ -10,13 +10,13 @@ namespace Replication.Cli.Commands;
 internal static class IndexText
 {
     private static readonly string[] StateHeaders =
-        ["State", "Enforced", "Keys read", "Duplicates", "Oversized", "Unreadable", "Outdated"];
+        ["State", "Enforced", "Duplicates", "Oversized", "Unreadable", "Outdated"];
 
     public static void WriteList(ClientContext context, ClusterIndex[] indexes)
     {
         if (context.IsJson)
         {
-            Array.ForEach(indexes, index => Console.WriteLine(JsonOf(index).ToJsonString()));
+            Array.ForEach(indexes, index => Console.WriteLine(JsonOf(index).ToJsonLine()));
             return;
         }
 
@@ -78,9 +78,11 @@ internal static class IndexText
 
     private static string[] RowOf(IndexPart part) => [$"{part.Partition}", .. CellsOf(StateOf(part), part.Info)];
 
+    // After the build, the number of keys that it read would pass for the size of the index.
     private static string[] CellsOf(string state, IndexInfo? info) =>
     [
-        state, YesOrNo(info?.IsEnforced == true), $"{info?.ScannedKeys ?? 0}", $"{info?.DuplicateValues ?? 0}",
+        info is { State: IndexState.Building } ? $"{state} ({info.ScannedKeys} keys read)" : state,
+        YesOrNo(info?.IsEnforced == true), $"{info?.DuplicateValues ?? 0}",
         $"{info?.OversizedItems ?? 0}", $"{info?.UnreadableItems ?? 0}", $"{info?.OutdatedItems ?? 0}",
     ];
 

@@ -20,7 +20,7 @@ internal static class PartitionedLinkCommands
                     ? LinkText.ToJson(links.Name, status)
                     : new() { ["group"] = links.Name, ["error"] = result.Error!.Message };
                 json.Insert(1, "partition", result.Partition);
-                Console.WriteLine(json.ToJsonString());
+                Console.WriteLine(json.ToJsonLine());
             }
         }
         else

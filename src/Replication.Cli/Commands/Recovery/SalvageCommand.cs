@@ -75,7 +75,7 @@ internal static class SalvageCommand
         {
             foreach ((GroupReport group, Loss? loss) in rows)
             {
-                Console.WriteLine(JsonOf(group, loss).ToJsonString());
+                Console.WriteLine(JsonOf(group, loss).ToJsonLine());
             }
 
             return;

@@ -1,5 +1,6 @@
 using System.CommandLine;
 using System.Runtime.CompilerServices;
+using System.Text.Json.Nodes;
 using Replication.Access;
 using Replication.Cli.Output;
 using Replication.Parsing;
@@ -64,7 +65,7 @@ internal static class AuditCommand
                 continue;
             }
 
-            Console.WriteLine(context.IsJson ? entry.ToJson() : Row(entry));
+            Console.WriteLine(context.IsJson ? JsonNode.Parse(entry.ToJson())!.ToJsonLine() : Row(entry));
             if (--remaining == 0)
             {
                 return;

@@ -69,7 +69,7 @@ internal static class StandbyCommands
         StandbyStatus status = await standby.GetStatusAsync();
         if (context.IsJson)
         {
-            Console.WriteLine(StandbyJson.Of(status).ToJsonString());
+            Console.WriteLine(StandbyJson.Of(status).ToJsonLine());
         }
         else
         {
@@ -88,7 +88,7 @@ internal static class StandbyCommands
             : ExitCode.Stopped;
         if (context.IsJson)
         {
-            results.ForEach(result => Console.WriteLine(StandbyJson.Of(result).ToJsonString()));
+            results.ForEach(result => Console.WriteLine(StandbyJson.Of(result).ToJsonLine()));
             return;
         }
 

@@ -201,7 +201,7 @@ internal static partial class RunCommand
     [LoggerMessage(1, LogLevel.Critical, "The node is stopping after a fatal error.")]
     private static partial void LogFault(ILogger logger, Exception error);
 
-    [LoggerMessage(3620, LogLevel.Warning, "--memory-limit-bytes is {LimitBytes}. Caches and buffers follow it, but "
+    [LoggerMessage(3620, LogLevel.Warning, "The memory limit is {LimitBytes} bytes. Caches and buffers follow it, but "
         + "with the runtime the process may use up to {ProcessBytes} bytes.")]
     private static partial void LogSmallLimit(ILogger logger, long limitBytes, long processBytes);
 }

@@ -21,7 +21,7 @@ public sealed class IndexCommandTests : ToolTestBase
 
         string[] lines = Lines(await SucceedAsync("index", "inspect", "mail", "--prefix=u/"));
         Assert.Matches(
-            $"^mail +u/ +{users.Id} +1 +mail:string:ignore-case +yes +invalid +no +3 +1 +1 +0 +0 *$", lines[1]);
+            $"^mail +u/ +{users.Id} +1 +mail:string:ignore-case +yes +invalid +no +1 +1 +0 +0 *$", lines[1]);
         Assert.Equal(["duplicate\tu/1\tann", "duplicate\tu/2\tAnn", "oversized\tu/3"], lines[2..]);
         var limited = await RunAsync("index", "inspect", $"--id={users.Id}", "--limit=1", "--json");
         Assert.Equal(
@@ -45,6 +45,7 @@ public sealed class IndexCommandTests : ToolTestBase
         Assert.Equal(
             ["partial", "ready", "missing", "ready"],
             listed["partitions"]!.AsArray().Prepend(listed).Select(each => $"{each!["state"]}"));
+        Assert.DoesNotMatch("(?i)keys read", await SucceedAsync("index", "list", "--store=s"));
         await SucceedAsync("index", "drop", "mail", "--store=s");
         Assert.Empty(await SucceedAsync("index", "list", "--store=s", "--json"));
     });

@@ -1,5 +1,6 @@
 using System.Collections;
 using System.Text;
+using System.Text.Json.Nodes;
 using System.Text.RegularExpressions;
 using Replication.Cli;
 using Replication.Cli.Output;
@@ -137,6 +138,11 @@ public sealed class InputFormatTests
             Assert.DoesNotContain(text, char.IsControl);
             string oneCharPerByte = Encoding.Latin1.GetString(Encoding.UTF8.GetBytes(text));
             Assert.Equal(data, Encoding.Latin1.GetBytes(Regex.Unescape(oneCharPerByte)));
+
+            string value = Encoding.UTF8.GetString(data) + "\u2066😀";
+            string line = JsonValue.Create(value).ToJsonLine();
+            Assert.Equal(line, DataText.Printable(line));
+            Assert.Equal(value, (string?)JsonNode.Parse(line));
         }
     }
 

@@ -30,6 +30,8 @@ public sealed class ToolTests : ToolTestBase
             await SucceedAsync("put", "/h", "--file", PathOf("value"));
             Assert.Equal("/h\t\\xff\\x00\n@a\t--é\\x1b[2J\\n\n", await SucceedAsync("scan"));
             Assert.Equal("/wA=", (string?)JsonNode.Parse(await SucceedAsync("get", "--json", "/h"))!["valueBase64"]);
+            await SucceedAsync("put", "/h", "{\"é\":\"<1+1>\e\u009b\u202e\"}");
+            Assert.Contains("""{\"é\":\"<1+1>\u001B\u009B\u202E\"}""", await SucceedAsync("get", "--json", "/h"));
             await SucceedAsync("delete", "/h");
             await FailAsync(2, "The groups are: kv. Choose one with --store", "get", "a", "--store", "nowhere");
         });

@@ -139,10 +139,12 @@ public sealed class SharedSectionTests : IDisposable
         var parsed = SettingTests.Parse("--config", file, "--read-timeout", "2ms");
         SettingSources.Read(parsed, new Hashtable { ["REPLICATION__SEED"] = "1" }, _directory.Path);
 
-        string message = Tool.Explain(new ArgumentException("WriteTimeout, ReadTimeout, --seed, 'a --seed'")).Message;
+        string message = Tool.Explain(
+            new ArgumentException("WriteTimeout, ReadTimeout, --seed, 'a --seed', --node-id, --yes")).Message;
 
         Assert.Equal(
-            $"{file}: Replication:Host:WriteTimeout, --read-timeout (ReadTimeout), REPLICATION__SEED, 'a --seed'",
+            $"{file}: Replication:Host:WriteTimeout, --read-timeout (ReadTimeout), REPLICATION__SEED, 'a --seed', "
+                + "Replication:NodeId (--node-id), --yes",
             FlagNames.ToOrigins(message, SettingSources.OriginsOf(parsed)));
     }
 
