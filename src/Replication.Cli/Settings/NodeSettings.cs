@@ -82,7 +82,8 @@ internal sealed class NodeSettings : INodeSettings
     /// <summary>Gets the settings of the host.</summary>
     public ReplicaHostOptions Host { get; } = new()
     {
-        AllowSynchronousContinuations = true, LogFlushesMax = OperatingSystem.IsLinux() ? 4 : 1,
+        AllowSynchronousContinuations = true,
+        LogFlushesMax = OperatingSystem.IsLinux() ? 4 : 1,
     };
 
     /// <summary>Gets the settings of the network.</summary>
