@@ -66,7 +66,11 @@ internal sealed class StoreRights
     public ReadOnlyMemory<byte> Mask(ReadOnlySpan<byte> key, ReadOnlyMemory<byte> value) =>
         At(key).Mask is { } mask ? mask.Apply(value.Span) : value;
 
-    internal KeyValueItem MaskItem(KeyValueItem item) => item with { Value = Mask(item.Key.Span, item.Value) };
+    internal bool Masks(ReadOnlySpan<byte> key) => At(key).Mask is not null;
+
+    // A masked row lacks columns on purpose.
+    internal KeyValueItem MaskItem(KeyValueItem item) =>
+        At(item.Key.Span).Mask is { } mask ? item with { Value = mask.Apply(item.Value.Span), Table = null } : item;
 
     internal bool ShowsAll(KeyRange range) => AllowsAll(AccessRights.Read, range) && !IsMasked(range);
 

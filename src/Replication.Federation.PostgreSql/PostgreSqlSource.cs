@@ -6,7 +6,7 @@ namespace Replication.Federation.PostgreSql;
 /// <summary>Reads a PostgreSQL table or view as keys and values. Thread-safe.</summary>
 /// <remarks>A primary serves linearizable reads, and a standby a consistent prefix. A standby whose primary is named
 /// also serves bounded staleness. A failure of the database is a <see cref="ReplicationException"/>.</remarks>
-public sealed class PostgreSqlSource : IFederatedSource, ITableSource, IAsyncDisposable
+public sealed class PostgreSqlSource : IFederatedSource, IAsyncDisposable
 {
     private const string HiddenRows = "PostgreSQL's row-level security may hide rows from the source's user";
 
@@ -55,13 +55,11 @@ public sealed class PostgreSqlSource : IFederatedSource, ITableSource, IAsyncDis
     /// <inheritdoc/>
     public TimeSpan? Lag => _gauge?.Monitor.Lag;
 
-    SqlTable ITableSource.Table => _table;
-
     /// <inheritdoc/>
     public async ValueTask<KeyValueReadResult> GetAsync(
         ReadOnlyMemory<byte> key, ReadConsistency consistency = default, CancellationToken cancellationToken = default)
     {
-        PageBuilder page = PageBuilder.ForKey(key);
+        PageBuilder page = PageBuilder.ForKey(key, _table);
         ServerState state = await ReadAsync(page, isScan: false, cancellationToken).ConfigureAwait(false);
         KeyValueReadResult result =
             page.ToResult(_role.Served(consistency, state.IsPrimary, state.Staleness), state.Staleness);
@@ -72,13 +70,13 @@ public sealed class PostgreSqlSource : IFederatedSource, ITableSource, IAsyncDis
     public ValueTask<KeyValuePage> ScanPageAsync(
         ReadOnlyMemory<byte> from, ReadOnlyMemory<byte> to, int limit, ReadConsistency consistency = default,
         CancellationToken cancellationToken = default) =>
-        ScanAsync(new(from, to, Math.Min(limit, _maxRows)), consistency, cancellationToken);
+        ScanAsync(new(from, to, Math.Min(limit, _maxRows), _table), consistency, cancellationToken);
 
     /// <inheritdoc/>
     public ValueTask<KeyValuePage> ReadRangeAsync(
         RangeQuery query, ReadConsistency consistency = default, CancellationToken cancellationToken = default) =>
         ScanAsync(
-            PageBuilder.ForRange(query, query is { KeysOnly: true } ? int.MaxValue : _maxRows), consistency,
+            PageBuilder.ForRange(query, query is { KeysOnly: true } ? int.MaxValue : _maxRows, _table), consistency,
             cancellationToken);
 
     /// <inheritdoc/>

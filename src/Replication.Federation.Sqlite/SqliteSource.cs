@@ -6,7 +6,7 @@ namespace Replication.Federation.Sqlite;
 /// <summary>Reads a SQLite table or view as keys and values. Thread-safe.</summary>
 /// <remarks>Reads are linearizable. A failure of the database is a <see cref="ReplicationException"/>, and
 /// a row that the mapping cannot represent a <see cref="NotSupportedException"/>.</remarks>
-public sealed class SqliteSource : IFederatedSource, ITableSource, IAsyncDisposable
+public sealed class SqliteSource : IFederatedSource, IAsyncDisposable
 {
     private const int MaxThreads = 8;
 
@@ -33,13 +33,11 @@ public sealed class SqliteSource : IFederatedSource, ITableSource, IAsyncDisposa
     /// <inheritdoc/>
     public SourceCapabilities Capabilities => _role.Capabilities;
 
-    SqlTable ITableSource.Table => _table;
-
     /// <inheritdoc/>
     public async ValueTask<KeyValueReadResult> GetAsync(
         ReadOnlyMemory<byte> key, ReadConsistency consistency = default, CancellationToken cancellationToken = default)
     {
-        PageBuilder page = PageBuilder.ForKey(key);
+        PageBuilder page = PageBuilder.ForKey(key, _table);
         await ReadAsync(query => query.Get(page), isScan: false, cancellationToken).ConfigureAwait(false);
         return page.ToResult(_role.Served(consistency, isPrimary: true));
     }
@@ -48,12 +46,12 @@ public sealed class SqliteSource : IFederatedSource, ITableSource, IAsyncDisposa
     public ValueTask<KeyValuePage> ScanPageAsync(
         ReadOnlyMemory<byte> from, ReadOnlyMemory<byte> to, int limit, ReadConsistency consistency = default,
         CancellationToken cancellationToken = default) =>
-        ScanAsync(new(from, to, limit), consistency, cancellationToken);
+        ScanAsync(new(from, to, limit, _table), consistency, cancellationToken);
 
     /// <inheritdoc/>
     public ValueTask<KeyValuePage> ReadRangeAsync(
         RangeQuery query, ReadConsistency consistency = default, CancellationToken cancellationToken = default) =>
-        ScanAsync(PageBuilder.ForRange(query), consistency, cancellationToken);
+        ScanAsync(PageBuilder.ForRange(query, table: _table), consistency, cancellationToken);
 
     /// <inheritdoc/>
     public async ValueTask<IReadOnlyList<string>> CheckAsync(CancellationToken cancellationToken = default) =>

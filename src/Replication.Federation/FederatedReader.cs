@@ -3,7 +3,6 @@ using Replication.Access;
 using Replication.Federation.Adapters;
 using Replication.Federation.Routing;
 using Replication.Federation.Scanning;
-using Replication.Patterns.Collections;
 
 namespace Replication.Federation;
 
@@ -185,9 +184,7 @@ public sealed class FederatedReader : IAsyncDisposable
     public JsonCollection<T> AsCollection<T>(
         string prefix, JsonCollectionOptions? options = null, Principal? principal = null)
     {
-        var codec = ItemCodec<T>.Of(options ?? new());
-        FederatedStore store = new(this, principal, () => codec.Shape);
-        JsonCollection<T> collection = new(CollectionKeys.Of(store, prefix), codec);
+        JsonCollection<T> collection = new(new FederatedStore(this, principal), prefix, options ?? new());
         return _mounts.Split(KeyRange.Prefix(prefix)).Any() ? collection : throw new ArgumentException(
             $"No mount covers the prefix '{prefix}', so the collection of {typeof(T).Name} would always be empty. "
                 + $"The mounts have the prefixes '{string.Join("', '", _prefixes)}'.",
@@ -203,12 +200,6 @@ public sealed class FederatedReader : IAsyncDisposable
             await Task.WhenAll(_sources.Values.Select(source => source.DisposeAsync().AsTask())).ConfigureAwait(false);
         }
     }
-
-    internal IFederatedSource SourceOf(string name) => _sources[name].Source;
-
-    /// <summary>Gets a caller's rights without auditing anything; null if there is no policy.</summary>
-    internal StoreRights? RightsOf(Principal? principal) =>
-        _access?.Policy.RightsOf(principal ?? Principal.Anonymous, _store);
 
     /// <summary>As <see cref="Explain"/>, for an operator who need not be allowed to read the key.</summary>
     internal ReadPlan[] PlansOf(ReadOnlyMemory<byte> key, FederatedReadOptions options) =>
@@ -300,7 +291,11 @@ public sealed class FederatedReader : IAsyncDisposable
             };
         }
 
-        bool mayBeMasked = result.Found && rights is not null;
-        return new(mayBeMasked ? result with { Value = rights!.Mask(key.Span, result.Value) } : result, coverage);
+        if (result.Found && rights?.Masks(key.Span) == true)
+        {
+            result = result with { Value = rights.Mask(key.Span, result.Value), Table = null };
+        }
+
+        return new(result, coverage);
     }
 }

@@ -146,6 +146,7 @@ internal static class ReadConversions
         LeaseId = item.LeaseId,
         ExpiresAtUnixMs = item.ExpiresAt?.ToUnixTimeMilliseconds() ?? 0,
         OwnTtlMs = item.OwnTtlMilliseconds,
+        Table = item.Table ?? "",
     };
 
     public static KeyValueItem ToStore(this ScanItem item) => new()
@@ -158,6 +159,7 @@ internal static class ReadConversions
         ChangeCount = item.ChangeCount,
         LeaseId = item.LeaseId,
         LeaseTerm = -Math.Max(item.ExpiresAtUnixMs, item.OwnTtlMs),
+        Table = item.Table is "" ? null : item.Table,
     };
 
     public static KeyValueReadResult ToStore(this GetResponse response) => new()
@@ -173,6 +175,7 @@ internal static class ReadConversions
         ChangeCount = response.ChangeCount,
         LeaseId = response.LeaseId,
         LeaseTerm = -response.ExpiresAtUnixMs,
+        Table = response.Table is "" ? null : response.Table,
         Omission = response.Found ? null : OmissionOf(response.Coverage),
         IsFromGateway = response.Coverage.Count > 0,
         Position = response.Header.Position,

@@ -12,15 +12,17 @@ internal sealed class PageBuilder
 
     private readonly List<KeyValueItem> _items = [];
     private readonly int _limit;
+    private readonly string? _rowsOf;
     private long _bytes;
     private bool _hasMore;
 
-    public PageBuilder(ReadOnlyMemory<byte> from, ReadOnlyMemory<byte> to, int limit)
+    public PageBuilder(ReadOnlyMemory<byte> from, ReadOnlyMemory<byte> to, int limit, SqlTable? table = null)
     {
         ArgumentOutOfRangeException.ThrowIfNegativeOrZero(limit);
 
         // Copies, because the query of a cancelled read may outlive the call.
         (From, To, _limit) = (from.IsEmpty ? FirstKey : from.ToArray(), to.ToArray(), Math.Min(limit, MaxItems));
+        _rowsOf = table is { Value: null } ? table.Name : null;
     }
 
     /// <summary>Gets the first key. It is never empty, which leaves out a row with an empty key.</summary>
@@ -41,17 +43,20 @@ internal sealed class PageBuilder
     /// <summary>Gets whether the query should return empty values.</summary>
     public bool KeysOnly { get; init; }
 
-    public static PageBuilder ForRange(RangeQuery query, int maxItems = MaxItems)
+    public static PageBuilder ForRange(RangeQuery query, int maxItems = MaxItems, SqlTable? table = null)
     {
         ArgumentNullException.ThrowIfNull(query);
         return query.Reverse
             ? throw new NotSupportedException("A database source does not support reverse scans.")
-            : new(query.Range.From, query.Range.To, Math.Min(query.Limit, maxItems)) { KeysOnly = query.KeysOnly };
+            : new(query.Range.From, query.Range.To, Math.Min(query.Limit, maxItems), table)
+            {
+                KeysOnly = query.KeysOnly,
+            };
     }
 
-    public static PageBuilder ForKey(ReadOnlyMemory<byte> key) => key.IsEmpty
+    public static PageBuilder ForKey(ReadOnlyMemory<byte> key, SqlTable? table = null) => key.IsEmpty
         ? throw new ArgumentException("The key is empty; it needs at least one byte.", nameof(key))
-        : new(key, default, 1);
+        : new(key, default, 1, table);
 
     /// <summary>Returns false once the page is complete.</summary>
     public bool TryAdd(byte[] key, byte[] value)
@@ -72,7 +77,7 @@ internal sealed class PageBuilder
         _hasMore = _items.Count == _limit || (_bytes > MaxBytes && _items.Count > 0);
         if (!_hasMore)
         {
-            _items.Add(new() { Key = key, Value = value });
+            _items.Add(new() { Key = key, Value = value, Table = _rowsOf });
         }
 
         return !_hasMore;
@@ -96,6 +101,7 @@ internal sealed class PageBuilder
     {
         Found = _items.Count > 0,
         Value = _items.FirstOrDefault().Value,
+        Table = _items.FirstOrDefault().Table,
         Level = level,
         Staleness = Staleness(level, staleness),
     };

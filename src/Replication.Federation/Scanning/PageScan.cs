@@ -132,9 +132,7 @@ internal sealed class PageScan(Router router, RangeQuery query, FederatedReadOpt
     {
         if (!query.CountOnly)
         {
-            ReadOnlyMemory<byte> value =
-                query.KeysOnly ? default : rights?.Mask(item.Key.Span, item.Value) ?? item.Value;
-            item = item with { Value = value };
+            item = query.KeysOnly ? item with { Value = default, Table = null } : rights?.MaskItem(item) ?? item;
             _bytes += SizeOf(item);
             if (_bytes > MaxBytes && _items.Count > 0)
             {

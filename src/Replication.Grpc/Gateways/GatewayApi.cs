@@ -61,6 +61,7 @@ internal sealed class GatewayApi(string store, IGatewayReader reader, Caller? ca
         CheckSize(request.Key.Memory, result.Value);
         GetResponse response =
             KeyValueReads.ResponseOf(result, HeaderOf(result.Level).At(result.Position, result.Staleness));
+        response.Table = result.Table ?? "";
         response.Coverage.Add(Checked(coverage, request.PartialResults));
         return response;
     });

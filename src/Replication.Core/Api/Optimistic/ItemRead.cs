@@ -43,6 +43,7 @@ internal sealed record ItemRead(
             ModRevision = read.ModRevision,
             LeaseId = read.LeaseId,
             LeaseTerm = read.LeaseTerm,
+            Table = read.Table,
         };
         return new(key, read.Found ? item : null, read.Position, read.Level, read.Staleness)
         {

@@ -30,6 +30,9 @@ public readonly record struct KeyValueItem
     /// <summary>Gets the term of the lease, if the item comes from history or a read with deadlines.</summary>
     internal long LeaseTerm { get; init; }
 
+    /// <summary>Gets the federated table of which the value is a whole row; null for any other value.</summary>
+    internal string? Table { get; init; }
+
     /// <summary>Gets the key's deadline, if it has one and <see cref="LeaseTerm"/> is known.</summary>
     internal DateTimeOffset? ExpiresAt => DeadlineOf(LeaseTerm);
 

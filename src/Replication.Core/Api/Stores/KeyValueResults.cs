@@ -58,6 +58,9 @@ public readonly record struct KeyValueReadResult
     /// <summary>Gets the term of the lease, as in <see cref="KeyValueItem"/>; 0 if it is unknown.</summary>
     internal long LeaseTerm { get; init; }
 
+    /// <inheritdoc cref="KeyValueItem.Table"/>
+    internal string? Table { get; init; }
+
     /// <summary>Gets whether other keys can be read at its position. Behind a gateway, which has no node id, they may
     /// be in other sources or partitions.</summary>
     internal bool SharesPosition => Node != default && Revision > 0;

@@ -6,19 +6,22 @@ namespace Replication.Patterns.Collections;
 /// <summary>Turns what the store returns into the results of a collection.</summary>
 internal sealed class ItemMapper<T>(CollectionKeys keys, ItemCodec<T> codec)
 {
-    public JsonItem<T> ItemOf(KeyValueItem item, ReadFacts facts) => new(keys.IdOf(item.Key), ValueOf(item), item)
+    public JsonItem<T> ItemOf(KeyValueItem item, ReadFacts facts)
     {
-        ExpiresAt = item.ExpiresAt,
-        Level = facts.Level,
-        Staleness = facts.Staleness,
-        SessionToken = facts.SessionToken,
-    };
+        if (item.Table is not null)
+        {
+            RequireColumns([item]);
+        }
+
+        return Map(item, facts);
+    }
 
     public JsonPage<T> PageOf(
         IReadOnlyList<KeyValueItem> items, ReadFacts facts, string? continuationToken, bool listsUnreadable = false)
     {
+        RequireColumns(items);
         (List<JsonItem<T>> read, List<UnreadableItem> unreadable) =
-            ReadEach(items, item => ItemOf(item, facts), item => item, listsUnreadable);
+            ReadEach(items, item => Map(item, facts), item => item, listsUnreadable);
         return new()
         {
             Items = read,
@@ -52,6 +55,23 @@ internal sealed class ItemMapper<T>(CollectionKeys keys, ItemCodec<T> codec)
                 SessionToken = result.SessionToken,
             },
         };
+
+    // The rows of a table have the same columns, so one of each is checked.
+    private void RequireColumns(IEnumerable<KeyValueItem> items)
+    {
+        foreach (KeyValueItem row in items.Where(item => item.Table is not null).DistinctBy(item => item.Table))
+        {
+            RowColumns.RequireAll(row.Value, codec.Shape, row.Table!);
+        }
+    }
+
+    private JsonItem<T> Map(KeyValueItem item, ReadFacts facts) => new(keys.IdOf(item.Key), ValueOf(item), item)
+    {
+        ExpiresAt = item.ExpiresAt,
+        Level = facts.Level,
+        Staleness = facts.Staleness,
+        SessionToken = facts.SessionToken,
+    };
 
     // Only the row of a federated database has no revision.
     private T ValueOf(KeyValueItem item) =>

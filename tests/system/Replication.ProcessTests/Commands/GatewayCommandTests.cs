@@ -1,12 +1,14 @@
 using System.Diagnostics;
 using System.Net;
 using System.Text;
+using System.Text.Json;
 using System.Text.Json.Nodes;
 using KvProcesses.Processes;
 using Microsoft.Data.Sqlite;
 using Microsoft.Extensions.Logging.Abstractions;
 using Replication.Cli.Gateway;
 using Replication.Federation;
+using Replication.Federation.Sqlite;
 using Replication.Grpc;
 
 namespace Replication.ProcessTests.Commands;
@@ -135,6 +137,50 @@ public sealed class GatewayCommandTests : ToolTestBase
         await FailAsync(0, "may lack keys: it skips lists", "scan", "--prefix", "weak/");
         Assert.Contains("may lack keys", (await RunAsync("scan", "--prefix", "weak/", "--count-only")).Error);
     }
+
+    [Fact]
+    public async Task A_collection_refuses_a_member_without_a_column()
+    {
+        await using (SqliteConnection database = new($"Data Source={PathOf("shop.db")};Pooling=false"))
+        {
+            await database.OpenAsync();
+            await using SqliteCommand create = new(
+                "CREATE TABLE t (k TEXT, unit_price REAL, v TEXT); INSERT INTO t VALUES ('a', 2.5, '{}')", database);
+            await create.ExecuteNonQueryAsync();
+        }
+
+        await using FederatedReader reader = new(options =>
+        {
+            options.AddSource("rows", Source(null)).Timeout = Patience;
+            options.Mount("rows/", "rows");
+            options.AddSource("documents", Source("v")).Timeout = Patience;
+            options.Mount("documents/", "documents");
+        });
+        await using GatewayServer server =
+            new(new GrpcTransportOptions { Listen = new(IPAddress.Loopback, 0) }, "kv", NullLoggerFactory.Instance);
+        await server.StartAsync(new GatewayReader(reader), CancellationToken.None);
+        Connection = ["--endpoints", server.Address!.Authority];
+        using ReplicationClient client = Connect();
+        IKeyValueStore store = client.KeyValueStore("kv");
+
+        JsonCollection<Misnamed> rows = new(store, "rows/");
+        Func<Task>[] reads = [() => rows.GetAsync("a"), () => rows.GetManyAsync(["a"]), () => rows.GetPageAsync()];
+        foreach (Func<Task> read in reads)
+        {
+            JsonException error = await Assert.ThrowsAsync<JsonException>(read);
+            Assert.StartsWith("The table \"t\" has no column for Misnamed.Price.", error.Message);
+        }
+
+        Assert.Equal(2.5m, (await new JsonCollection<Product>(store, "rows/").GetAsync("a"))!.Value.UnitPrice);
+        Assert.Equal(0, (await new JsonCollection<Misnamed>(store, "documents/").GetAsync("a"))!.Value.Price);
+
+        SqliteSource Source(string? column) =>
+            new(new() { Path = PathOf("shop.db"), Table = "t", KeyColumn = "k", ValueColumn = column });
+    }
+
+    private sealed record Product(decimal UnitPrice);
+
+    private sealed record Misnamed(decimal Price);
 
     private sealed class Skipping(ReadLevel level) : IFederatedSource
     {

@@ -1,7 +1,6 @@
 using System.Text.Json;
-using Replication.Values;
 
-namespace Replication.Federation.Adapters;
+namespace Replication.Values;
 
 /// <summary>Compares a table's columns with the members of a collection's type.</summary>
 internal static class RowColumns
