@@ -78,7 +78,7 @@ internal sealed class ScheduleRunner(
         catch (Exception error)
         {
             ended = begun.Fail(time.GetUtcNow());
-            logger.OccurrenceFailed(name, occurrence, ended.Due, error);
+            logger.OccurrenceFailed(name, occurrence, schedule.InZone(ended.Due), error);
         }
 
         // This needs no lock, because the next holder changes the state before it runs. So finished work is not

@@ -76,10 +76,10 @@ internal static class QueueCommands
 
     private static async Task ListDeadAsync(ClientContext context, CancellationToken stop)
     {
-        int left = context.Arguments.GetValue(Limit) ?? DefaultLimit;
+        (int limit, int listed) = (context.Arguments.GetValue(Limit) ?? DefaultLimit, 0);
         await foreach (DeadMessage message in (await OpenAsync(context)).ListDeadAsync(stop))
         {
-            if (left-- == 0)
+            if (listed++ == limit)
             {
                 await Console.Error.WriteLineAsync(
                     "There are more dead messages. Raise --limit to list them.", CancellationToken.None);
@@ -97,6 +97,14 @@ internal static class QueueCommands
                     ["error"] = message.Error,
                     ["value"] = message.Json,
                 });
+        }
+
+        // A queue exists only through its messages, so a mistyped name looks like an empty queue.
+        if (listed == 0)
+        {
+            await Console.Error.WriteLineAsync(
+                $"Queue '{DataText.Printable(context.Arguments.GetRequiredValue(Name))}' has no dead messages. "
+                + "'replication queue list' shows the names of the queues that have messages.", CancellationToken.None);
         }
     }
 

@@ -4,6 +4,7 @@ using Replication.Grpc.Api;
 using Replication.Grpc.Api.V1;
 using Replication.Hosting;
 using static Replication.Grpc.Remote.ClusterMethods;
+using WireReason = Replication.Grpc.Api.V1.RejectReason;
 
 namespace Replication.Grpc.Remote;
 
@@ -91,9 +92,13 @@ internal sealed class RemoteCatalog(RemoteCaller caller)
     /// <summary>Has a node serve one round of a purge.</summary>
     public async Task<PurgeMessage> PurgeAsync(PurgeMessage round, CancellationToken token)
     {
-        PurgeStoreResponse response =
-            await CallAsync(PurgeStore, round.ToRequest(), round.Store, token).ConfigureAwait(false);
-        return response.ToMessage(round.Store);
+        RemoteResult<PurgeStoreResponse> result =
+            await caller.CallAsync(PurgeStore, round.ToRequest(), token).ConfigureAwait(false);
+
+        // The usual advice, to create the group, would not help here.
+        return result.Error?.Reason == WireReason.UnknownGroup
+            ? throw new GroupNotFoundException(round.Store, RemoteOutcomes.DetailOf(result))
+            : ResponseOf(result, round.Store, token).ToMessage(round.Store);
     }
 
     private static StoreInfo Read(StoreDescription store) =>

@@ -9,6 +9,7 @@ public sealed class PurgeCommandTests : ToolTestBase
         await SucceedAsync("put", "a", "secret");
         await SucceedAsync("delete", "a");
         Assert.Equal("purged", (string?)(await JsonAsync("purge", "kv", "--stall-timeout=50s"))["outcome"]);
+        Assert.EndsWith("'vk'. See 'replication store list'.", (await RunAsync("purge", "vk")).Error.TrimEnd());
 
         await SucceedAsync("backup", "create", "--to", PathOf("backups"));
         await FailAsync(2, "chain of backups", "purge", "kv");

@@ -22,6 +22,7 @@ public sealed class QueueCommandTests : ToolTestBase
 
         Assert.Contains(
             "m\\t1\t1\tIOException: No\\nway.\t1", Lines(await SucceedAsync("queue", "dead", "work", "--store=s")));
+        await FailAsync(0, "'wrok' has no dead messages", "queue", "dead", "wrok", "--store=s");
         await SucceedAsync("queue", "retry", "work", "m\t1", "--store=s");
         await FailAsync(11, "no dead message 'later'", "queue", "retry", "work", "later", "--store=s");
         Assert.Matches(@"^work +1 +\d+s +0 +1 +3 *$", Lines(await SucceedAsync("queue", "list", "--store=s"))[1]);

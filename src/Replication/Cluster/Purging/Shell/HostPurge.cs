@@ -167,7 +167,8 @@ internal sealed class HostPurge
 
         yield return new(
             RemainingCopyKind.Backup, NoteState.Final,
-            $"The scheduled backups up to number {last} keep what they have until they are pruned.");
+            $"The scheduled backups up to number {last} keep what they have until they are pruned. In a bucket with "
+            + "versioning, a lifecycle rule must then remove their old versions.");
     }
 
     private async Task<PurgeMessage> AskNodeAsync(NodeId node, PurgeMessage round, CancellationToken token)

@@ -80,7 +80,8 @@ internal sealed class LeaderPurge(LinkedReplica replica, PurgeMessage round, Sta
                 "A backup or an application holds its history. The purge would end that, and the chain of backups.");
             Note(
                 RemainingCopyKind.Backup, NoteState.Final,
-                "It had a hold, as after a backup. Earlier backups keep what they have until they are pruned.");
+                "It had a hold, as after a backup. Earlier backups keep what they have until they are pruned. In a "
+                + "bucket with versioning, a lifecycle rule must then remove their old versions.");
         }
 
         if (head.Geo.Role == GeoRole.Fenced && head is StoreHead)
