@@ -60,7 +60,7 @@ internal sealed class ComparisonCommand
             Symbols.Text("--lines", "names", $"Comma-separated. By default all: {string.Join(", ", Names)}."),
             Symbols.Number("--seconds", "The length of a pass.", 1, 60, 3),
             Symbols.Number("--passes", "The passes of each line and system.", 1, 99, 3),
-            Symbols.OptionalNumber("--warm-up", "Seconds before each line: 3, or 4 for a portable tool.", 1, 600),
+            Symbols.OptionalNumber("--warm-up", "Seconds per client process: 3, or 4 for a portable tool.", 1, 600),
             Symbols.Flag("--page", "Writes the figures to the performance page."),
         };
         command.SetAction(options => Run.ExecuteAsync(new ComparisonCommand(options).RunAsync));
@@ -113,8 +113,8 @@ internal sealed class ComparisonCommand
             await shop.CreateAsync();
             ICallers callers = line.Processes == 1 ? shop : owner.Own(new CallerProcesses(line, address));
 
-            // New processes must compile their clients. Otherwise PostgreSQL only needs its connections.
-            TimeSpan warmUp = line.Processes > 1 ? _warmUp + TimeSpan.FromSeconds(3)
+            // New processes must compile their clients, on shared cores. Otherwise PostgreSQL only needs connections.
+            TimeSpan warmUp = line.Processes > 1 ? _warmUp * line.Processes
                 : shop is PostgreSqlShop ? TimeSpan.FromSeconds(2)
                 : _warmUp;
             sides.Add((shop, callers, [await callers.RunAsync(warmUp)]));
