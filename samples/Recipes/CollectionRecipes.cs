@@ -18,7 +18,6 @@ public static class CollectionRecipes
 
     public static async Task<string> WithdrawAsync(JsonCollection<int> balances)
     {
-        // snippet: value
         JsonTransactionResult<int> result = await balances.TransactAsync(async tx =>
         {
             int left = ((await tx.GetAsync(balances, "ada"))?.Value ?? 0) - 30;
@@ -31,20 +30,16 @@ public static class CollectionRecipes
             return tx.Commit(left);
         });
         string answer = result.Succeeded ? $"{result.Value} left" : $"{result.Reason}";
-        // end
         return answer;
     }
 
     public static void AddTotals(IServiceCollection services)
     {
-        // snippet: inbox
         services.AddJsonCollection<int>("orders", "totals/");
         services.AddInboxConsumer<Totals>(log: "events", name: "totals", store: "orders");
-        // end
     }
 }
 
-// snippet: handler
 public sealed class Totals(JsonCollection<int> totals) : IInboxHandler
 {
     public async ValueTask<JsonTransactionDecision> HandleAsync(
@@ -56,4 +51,3 @@ public sealed class Totals(JsonCollection<int> totals) : IInboxHandler
         return transaction.Commit();
     }
 }
-// end

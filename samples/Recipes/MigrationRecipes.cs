@@ -17,13 +17,11 @@ public static class MigrationRecipes
 
     public static async Task MigrateAsync(JsonCollection<Saver> savers)
     {
-        // snippet: migrate
         UpgradeProgress progress = await savers.UpgradeItemsAsync();
         if (!progress.IsComplete)
         {
             throw new InvalidOperationException($"{progress.Failed} items failed. {progress.LastError}");
         }
-        // end
     }
 
     public static void RemoveStep(IServiceCollection services)

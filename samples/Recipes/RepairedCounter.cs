@@ -10,7 +10,6 @@ public sealed class RepairedCounter : IValidatingStateMachine
 
     public long Total => _counter.Total;
 
-    // snippet: apply
     public void Apply(in ApplyContext context, ReadOnlySpan<byte> command, IBufferWriter<byte> result)
     {
         // Exactly the commands that used to throw. Longer ones were applied, and must replay as before.
@@ -21,7 +20,6 @@ public sealed class RepairedCounter : IValidatingStateMachine
 
         _counter.Apply(context, command, result);
     }
-    // end
 
     public void ValidateCommand(ReadOnlySpan<byte> command) => _counter.ValidateCommand(command);
 

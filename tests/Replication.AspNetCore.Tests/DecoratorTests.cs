@@ -28,7 +28,6 @@ public sealed class DecoratorTests(SharedCluster.Nodes cluster)
     public void A_query_needs_its_keys() => Assert.Throws<ArgumentNullException>(() => new KeysQuery(null!));
 }
 
-// snippet: decorator
 internal sealed class CheckedStore(IKeyValueStore store) : DelegatingKeyValueStore(store)
 {
     private static readonly TimeSpan MaxTtl = TimeSpan.FromMinutes(1);
@@ -50,4 +49,3 @@ internal sealed class CheckedStore(IKeyValueStore store) : DelegatingKeyValueSto
             ? grant.Return<T>(base.ExecuteAsync(grant with { Ttl = MaxTtl }, cancellationToken))
             : base.ExecuteAsync(request, cancellationToken);
 }
-// end

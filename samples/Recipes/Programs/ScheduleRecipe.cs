@@ -13,7 +13,6 @@ public static class ScheduleRecipe
     }
 }
 
-// snippet: job
 public sealed class Statements(JsonCollection<int> orders, JsonCollection<string> reports) : IScheduledJob
 {
     public async Task RunAsync(DateTimeOffset scheduledAt, LockHandle held, CancellationToken cancellationToken)
@@ -22,4 +21,3 @@ public sealed class Statements(JsonCollection<int> orders, JsonCollection<string
         await reports.WithGuard(held.Guard).AddAsync($"{scheduledAt:yyyy-MM-dd}", $"{count} orders", cancellationToken);
     }
 }
-// end

@@ -3,7 +3,6 @@ using Microsoft.Extensions.Options;
 using Recipes;
 using Replication;
 
-// snippet: service
 WebApplicationBuilder builder = WebApplication.CreateSlimBuilder(args);
 builder.Services.AddReplicationNode(builder.Configuration.GetSection("Replication"))
     .AddKeyValueStore("orders")
@@ -17,7 +16,6 @@ app.MapPut("/orders/{id}", async Task (string id, string item, IKeyValueStore st
 {
     await store.PutJsonAsync(id, new Order(item), ShopJson.Default.Order);
 });
-// end
 app.MapHealthChecks("/health");
 app.MapReplicationDashboard("/replication").AllowAnonymous();
 app.MapGet("/settings", (IOptions<ReplicationNodeOptions> node, IOptions<ReplicationSessionOptions> sessions) =>
@@ -66,12 +64,10 @@ await client.StartAsync();
 Console.WriteLine("""{"event":"ready"}""");
 await app.WaitForShutdownAsync();
 
-// snippet: json
 internal sealed record Order(string Item);
 
 [JsonSerializable(typeof(Order))]
 internal sealed partial class ShopJson : JsonSerializerContext;
-// end
 
 internal sealed class Account
 {
