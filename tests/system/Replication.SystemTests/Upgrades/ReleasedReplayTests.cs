@@ -11,10 +11,14 @@ public sealed class ReleasedReplayTests
         string libraries = Path.GetDirectoryName(await ReleasedNode.BuildAsync("4b21e51e"))!;
         string sources = Path.Combine(Tool.RepositoryRoot, "tests/Replication.Tests/Kv/Replay");
         string golden = Path.Combine(sources, "release-0.3.golden.txt");
+
+        // The release has some types in other namespaces than the sources expect.
         string items = $"""
             <FrameworkReference Include="Microsoft.AspNetCore.App" />
             <Reference Include="{libraries}/*.dll" Exclude="{libraries}/KvNode.dll;{libraries}/Replication.Cli.dll" />
             <Compile Include="{sources}/LargeEffectLog.cs;{sources}/LogReplay.cs" />
+            <Using Include="Replication.Kv;Replication.Primitives;Replication.Raft.Primitives" />
+            <Using Include="Replication.Storage.Files;Replication.Storage.Records" />
             """;
 
         // The release shares its internal types with an assembly of this name.
