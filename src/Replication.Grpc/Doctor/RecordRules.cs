@@ -193,9 +193,9 @@ internal static class RecordRules
                     ? "the cluster keeps its old formats, and what needs the new ones stays off."
                     : "the cluster has no record of its nodes and groups."),
                 holding.Length > 0
-                    ? $"To finish it, restart {Amounts.Nodes(holding)} without '--hold-upgrade true'. "
+                    ? $"To finish it, restart {Amounts.Nodes(holding)} without HoldUpgrade (--hold-upgrade). "
                         + "That ends the rollback. Define or remove any dormant group that has no name."
-                    : $"Run release {release} there without '--hold-upgrade true', or remove a lost node with "
+                    : $"Run release {release} there without HoldUpgrade (--hold-upgrade), or remove a lost node with "
                         + "'replication node remove ID'.")
             { Nodes = blocking, Stops = holding.Length > 0 ? holding : blocking };
         }

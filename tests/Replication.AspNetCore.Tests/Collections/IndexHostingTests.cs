@@ -45,6 +45,7 @@ public sealed class IndexHostingTests : Applications
     public async Task A_held_upgrade_blocks_only_what_needs_the_index()
     {
         IHost held = await StartSiteAsync(1, Unique, "Host:HoldUpgrade=true");
+        await UntilAsync(() => LogOf(held).With(5603) is [_]);
         JsonCollection<User> users = UsersOf(held);
         users.View.Indexes!.Waits.Limit = TimeSpan.Zero;
         await UntilAsync(() => LogOf(held).With(3814).Length == 1);
@@ -140,7 +141,8 @@ public sealed class IndexHostingTests : Applications
         var error = await Assert.ThrowsAsync<KeyValueStoreException>(() => UsersOf(next).AddAsync("2", new("ann")));
         Assert.Equal(StoreError.UniqueViolation, error.Error);
         Assert.Contains("an earlier unique index", error.Message);
-        await UntilAsync(() => LogOf(next).With(3817).Any(text => text.Contains($"drop email --id {unique.Id}")));
+        string command = $"drop email --id {unique.Id} --store {Store(next).Name}'";
+        await UntilAsync(() => LogOf(next).With(3817).Any(text => text.Contains(command)));
         await Store(next).DropIndexAsync(unique);
         Assert.True((await UsersOf(next).AddAsync("2", new("ann"))).Succeeded);
     }

@@ -112,8 +112,9 @@ internal static class IndexCommands
         {
             Confirmation.Require(
                 context.Arguments,
-                $"Index {definition} is unique. Without it the store accepts duplicates, and a running service that "
-                + "still declares it refuses the collection's writes until an instance restarts.");
+                $"Index {definition} is unique. Without it the store accepts duplicates, unless another unique index "
+                + "refuses them, such as one that replaces it. A running service that still declares it refuses the "
+                + "collection's writes until an instance restarts.");
         }
 
         await PartitionCalls.EachAsync(

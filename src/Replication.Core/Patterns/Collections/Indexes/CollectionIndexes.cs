@@ -51,7 +51,7 @@ internal sealed class CollectionIndexes
             StoreError.UniqueViolation,
             $"Index {named[0]} is not unique, but the store still has an earlier unique index of that name, which "
             + "refused this duplicate. Nothing was changed. Once no instance declares that one, find its id with "
-            + $"'replication index list', and run 'replication index drop {named[0].Name} --id ID'.")
+            + $"'replication index list', and run 'replication index drop {named[0].Name} --id ID --store STORE'.")
         { IndexName = violation.IndexName };
     }
 }

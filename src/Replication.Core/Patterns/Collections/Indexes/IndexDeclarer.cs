@@ -119,12 +119,12 @@ internal sealed partial class IndexDeclarer(CollectionKeys keys, CollectionIndex
 
     [LoggerMessage(3816, LogLevel.Information,
         "Store '{Store}' also has index {Other}, which this service does not use. Once no instance declares it, run "
-        + "'replication index drop {Name} --id {Id}'.")]
+        + "'replication index drop {Name} --id {Id} --store {Store}'.")]
     private static partial void Unused(ILogger logger, string store, IndexDefinition other, string name, string id);
 
     [LoggerMessage(3817, LogLevel.Warning,
         "Store '{Store}' still refuses duplicates, because it also has the unique index {Other}. Once no instance "
-        + "declares it, run 'replication index drop {Name} --id {Id}'.")]
+        + "declares it, run 'replication index drop {Name} --id {Id} --store {Store}'.")]
     private static partial void StillUnique(
         ILogger logger, string store, IndexDefinition other, string name, string id);
 

@@ -21,4 +21,7 @@ internal static partial class RecordEvents
     [LoggerMessage(5602, LogLevel.Warning,
         "'{GroupName}' is declared, but has not started. The catalog chooses its members, and needs {Need}.")]
     public static partial void DeclarationWaits(this ILogger logger, string groupName, string need);
+
+    [LoggerMessage(5603, LogLevel.Information, "Node {Node} has HoldUpgrade, so it agrees to no newer formats.")]
+    public static partial void UpgradeHeld(this ILogger logger, int node);
 }

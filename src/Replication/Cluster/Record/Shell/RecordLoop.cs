@@ -47,6 +47,10 @@ internal sealed class RecordLoop : IRecordNode
             : settings;
         (host.Groups.Level.IsFounding, host.Groups.Level.IsOpening) = (settings.IsFounding, settings.IsWilling);
         _agent = new RecordAgent(this, host.Groups.Level, settings);
+        if (host.Definition.Options.HoldUpgrade)
+        {
+            host.Logger.UpgradeHeld(host.Self.Value);
+        }
     }
 
     /// <inheritdoc cref="RecordAgent.Status"/>
