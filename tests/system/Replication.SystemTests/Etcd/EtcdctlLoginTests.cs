@@ -18,7 +18,7 @@ public sealed class EtcdctlLoginTests
                 """,
         };
         string passwords = cluster.PathOf("passwords");
-        (await Tool.RunAsync("dotnet", [ToolProgram.Location, "etcd-password", passwords, "alice"], "secret"))
+        (await Tool.RunAsync("dotnet", [KvNodeProgram.Assembly, "etcd-password", passwords, "alice"], "secret"))
             .AssertSuccess();
         cluster.Options.AddRange(["--etcd-passwords", passwords, "--etcd-token-lifetime", "10s"]);
         await cluster.InitializeAsync();
